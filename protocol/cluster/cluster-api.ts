@@ -36,7 +36,10 @@ export interface LendingView {
 }
 export interface AgentView {
   readonly agentId: string;
+  /** The name of its host in `hosts`. An agent that was started by hand has its machine's. */
   readonly hostname: string;
+  /** The machine's own hostname, unless that is the name of a host. Constraints accept it too. */
+  readonly alias?: string | undefined;
   readonly state: 'active' | 'unreachable' | 'registering';
   readonly total: Resources;
   readonly available: Resources;
@@ -77,6 +80,8 @@ export interface ClusterState {
   readonly warnings?: readonly string[];
   /** Recently refused copies of hosts or servers. They degrade the health, but halt no upgrade. */
   readonly copyWarnings?: readonly string[];
+  /** Tasks that are held at a limit of requeues. They degrade the health, but halt no upgrade. */
+  readonly holdWarnings?: readonly string[];
   /** Volumes that are lost or nearly full. They concern their owners, not the cluster's health. */
   readonly volumeWarnings?: readonly string[];
   /** The same warnings, with their volumes. */

@@ -101,7 +101,16 @@ export const storedTaskState = record({
   endedAtMs: optional(anyNumber),
   changes: optional(anyRecord),
   earlier: optional(record({ attempts: list(anyRecord), spent: anyRecord })),
+  overlap: optional(record({ agentId: anyText, hostname: anyText })),
   givenUp: optional(record({ attemptId: anyText, spentBefore: optional(anyRecord) })),
+  requeues: optional(
+    record({
+      losses: optional(count),
+      massLosses: optional(count),
+      rejections: optional(count),
+      causes: list(record({ reason: optional(anyText), message: optional(anyText) })),
+    }),
+  ),
   array: optional(record({ next: integer() })),
   attempt: optional(
     record({

@@ -50,6 +50,7 @@ const situations = {
   'a task is lost for good': /^chart task \S+ > lost/,
   'a late success ends a task': /^chart task waiting\S+ > finished/,
   'a superseded attempt is killed': 'reported',
+  'a task is held for the losses of its hosts': 'reported',
   'a user reads an archived task': 'reported',
 
   // Agents

@@ -36,6 +36,7 @@ export type CheckerName =
   | 'task-start-allowed'
   | 'attempt-outcome-true'
   | 'task-retries'
+  | 'requeue-bounded'
   | 'task-result-true'
   /** No attempt is launched after a master has received the success of the one before. */
   | 'success-is-final'

@@ -63,6 +63,8 @@ export function withTimes(
       ...timed,
       reason: 'REASON_AGENT_RESTARTED',
       message: 'The host was rebooted while the task was running',
+      // An attempt that the agent was stopping before the reboot has another reason.
+      ...(status.reason === 'REASON_EXIT_UNKNOWN' && { hostCrashed: true }),
     };
   }
   const sinceStartMs = elapsedMs(started, now);

@@ -47,6 +47,7 @@ export interface TaskPlacement {
   readonly taskId: TaskId;
   readonly agentId: AgentId;
   readonly hostname: string;
+  readonly machineName: string;
   readonly nodeName: string | undefined;
   readonly resources: Resources;
   /** The tasks that follow this one in the same resources, as a series. */
@@ -66,6 +67,9 @@ export interface BatchTask {
   /** The task will not run again: a requeue, an eviction or another rank's end does not count. */
   readonly isBeingKilled: boolean;
 }
+
+/** A launch has vanished without notice. `mass`: another host has failed at the same time. */
+export type UnannouncedLoss = 'single' | 'mass';
 
 export type Explanation = CallReplies['EXPLAIN'];
 
@@ -144,6 +148,8 @@ export interface LaunchHost {
   couldFit(requested: ResourcesRequest, agentIds: readonly AgentId[]): boolean;
   /** Whether the agents that are in service could run all ranks of the request, if they were idle. */
   couldRun(requested: ResourcesRequest): boolean;
+  /** Whether the agent is not active now, and no operator has declared it gone. */
+  isAway(agentId: AgentId): boolean;
   /** Explains where and when a request would be placed, without making it. */
   dryRun(requested: ResourcesRequest, lending?: LendingFields): Explanation;
 }
@@ -160,7 +166,7 @@ export interface LaunchListener {
   /** A revocable launch has become an ordinary one. */
   onPromoted(attemptId: AttemptId): void;
   /** Each status is reported once. TASK_KILLING may be reported from within `LaunchHost.kill`. */
-  onStatus(status: TaskStatus, revocation?: Revocation): void;
+  onStatus(status: TaskStatus, revocation?: Revocation, loss?: UnannouncedLoss): void;
   /**
    * An agent reports on an attempt that has no launch, such as one that was given up. Nothing has
    * checked that the attempt exists, or that it ran on this agent.

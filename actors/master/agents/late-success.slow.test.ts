@@ -157,6 +157,37 @@ test.each([
     other.run(attemptId);
     other.status(attemptId, 'TASK_FAILED', failure);
   };
-  world.cluster.run(5_000);
+  world.cluster.run(1_000_000);
   expect([world.getState(), other.started.length]).toEqual(['TASK_FAILED', count]);
+});
+
+test.each([{}, { gang: { ranks: 2 } }])(
+  'a task with %j that has failed beside its earlier attempt waits until that is killed',
+  (request) => {
+    const world = giveUp(request, 'gang' in request ? 2 : 1);
+    const { cluster, master, agents, taskId } = world;
+    for (const other of agents.map((_, at) => cluster.agent(`b${at}`, master)))
+      other.onLaunch = ({ attemptId }) => {
+        other.run(attemptId);
+        if (agents[0]!.silent) other.status(attemptId, 'TASK_FAILED', failure);
+      };
+    cluster.run(60_000);
+    cluster.failOver(master);
+    cluster.run(60_000);
+    expect(cluster.get(taskId)).toMatchObject({ state: 'TASK_QUEUED', attempts: 2 });
+    expect(cluster.ask('task.explain', { taskId }).summary).toContain('may have run beside it');
+    for (const agent of agents) agent.silent = false;
+    cluster.run(40_000);
+    expect(cluster.get(taskId).attempts).toBe(3);
+  },
+);
+
+test('a failure counts if the earlier attempt was killed before the launch', () => {
+  const { cluster, agent, getState } = giveUp();
+  agent.silent = false;
+  cluster.run(3_000);
+  agent.run(agent.started[1]!);
+  agent.status(agent.started[1]!, 'TASK_FAILED', failure);
+  cluster.run(1_000);
+  expect(getState()).toBe('TASK_FAILED');
 });

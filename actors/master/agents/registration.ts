@@ -41,12 +41,14 @@ import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { ClusterVersionStore } from '../state/cluster-version.ts';
 import type { EventBus } from '../state/event-bus.ts';
 import type { HostList } from '../state/host-list.ts';
+import type { HostFailureTracker } from './host-failures.ts';
 
 export interface RegistrationHandlerDeps {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: MasterTiming;
   readonly agents: AgentRegistry;
+  readonly hostFailures: HostFailureTracker;
   readonly hosts: HostList;
   readonly obstacles: ObstacleTracker;
   readonly ledger: Ledger;
@@ -105,10 +107,11 @@ export class RegistrationHandler {
     ledger.close(agentId);
     const wasConnected = isConnected(agent);
     agents.send(agent, 'REGISTERED');
-    agent.info = info;
+    agent.info = { ...info, ...this.deps.hosts.getNames(agentId, hostname) };
     agents.recordLendable(agent);
     agent.registeredAtMs = clock.wallMs();
     agent.registrationCount += 1;
+    this.deps.hostFailures.onRegistered(agent, message.isNewcomer);
     agent.incarnation = message.incarnation;
     this.serial += 1;
     agent.serial = this.serial;

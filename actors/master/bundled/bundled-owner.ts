@@ -136,12 +136,13 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   ): Placed {
     const getId = ({ requestId }: PendingRequest) => requestId as string as TaskId;
     const { agentId } = held.pool;
-    const { hostname, attributes } = this.kernel.agents.get(agentId)!.info!;
+    const { hostname, machineName, attributes } = this.kernel.agents.get(agentId)!.info!;
     this.unused.add(held);
     return {
       taskId: getId(request),
       agentId,
       hostname,
+      machineName,
       nodeName: attributes.nodeName,
       resources: held.resources,
       prefetched: prefetched.map(getId),
@@ -190,7 +191,8 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
 
   onStatus(launch: Launch, details: TransitionDetails): void {
     const status = buildStatus(launch, launch.chart.state!, details);
-    this.listener.onStatus(this.kernel.statuses.record(launch, status), details.revocation);
+    const loss = this.kernel.hostFailures.classifyLoss(launch, details);
+    this.listener.onStatus(this.kernel.statuses.record(launch, status), details.revocation, loss);
     // In a gang whose other ranks only serve steps, as for MPI, the launch of rank 0 is held back
     // until they all run. This rank may be the last, so we try now and not at the next resend.
     const [first] = status.state === 'TASK_RUNNING' ? this.listRanks(launch) : [];
@@ -254,6 +256,11 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
         fits(info.total, resolveDefaults(info.total, request))
       );
     });
+  }
+
+  isAway(agentId: AgentId): boolean {
+    const { agents, maintenance } = this.kernel;
+    return !agents.isActive(agentId) && !maintenance.isGone(agentId);
   }
 
   couldRun(requested: ResourcesRequest): boolean {

@@ -61,10 +61,13 @@ export class FakeAgent {
   master: MasterId | undefined;
   leaderEpoch = 0 as Epoch;
   registered = false;
+  /** Its registrations say that the host has rebooted. */
+  isNewcomer = false;
   account: Account | undefined;
   /** Tests change it to simulate an agent of another version. */
   protocolVersion: number | undefined = formatVersions.agentProtocol;
   version = '1';
+  hostname: string;
   ip: string | undefined;
   /** If set, every launch is rejected with this reason. */
   refusal: TaskReason | undefined;
@@ -96,6 +99,7 @@ export class FakeAgent {
   ) {
     this.ports = ports;
     this.agentId = id as AgentId;
+    this.hostname = `${id}.host`;
     this.attributes = attributes;
     this.total = { cpus: 4, mem: 4096, disk: 1000, gpus: 0, ports: [[31000, 31009]], ...total };
     ports.transport.subscribe(subjects.toAgent(this.agentId), (delivery) => {
@@ -148,9 +152,10 @@ export class FakeAgent {
       type: 'register',
       afterSerial,
       round,
+      isNewcomer: this.isNewcomer,
       epoch: this.leaderEpoch,
       info: {
-        hostname: `${this.agentId}.host`,
+        hostname: this.hostname,
         ip: this.ip,
         total: this.total,
         attributes: this.attributes,

@@ -141,7 +141,7 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
     rankIds.every((rank) => facts.processes.has(rank)),
   );
   const repeated = attempts.filter(({ outcome }) => outcome?.message?.includes(SECOND_TRY));
-  const excused = repeated.length;
+  const excused = repeated.length + countOverlaps(task);
   yield* validateSecondTries(task, repeated);
   const usedMin = used - excused + (isRequeued ? 0 : count(evictions, started));
   const partlyStarted = attempts.filter(({ rankIds }) =>
@@ -162,6 +162,25 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
     yield `is ${node.state} with ${node.reason} after ${usedMax} of ${allowed} attempts`;
   if (request.retry.backoffFactor !== undefined && excused === 0)
     yield* validateRetryPolicy(facts, task, count(failures));
+}
+
+/**
+ * Each attempt that was given up excuses one later failure. The outcome of a gang or of a requeued
+ * task may hide that an attempt was given up.
+ */
+function countOverlaps({ attempts }: StoredTask): number {
+  let mayOverlap = false;
+  let count = 0;
+  for (const { rankIds, outcome } of attempts) {
+    if (mayOverlap && outcome?.message?.includes('may have run beside')) {
+      count += 1;
+      mayOverlap = false;
+    }
+    const { reason } = outcome ?? {};
+    mayOverlap ||=
+      rankIds.length > 1 || reason === 'REASON_REQUEUED' || reason === 'REASON_AGENT_REMOVED';
+  }
+  return count;
 }
 
 /**

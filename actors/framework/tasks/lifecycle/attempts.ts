@@ -13,6 +13,7 @@ import type {
   LaunchHost,
   LaunchListener,
   TaskPlacement,
+  UnannouncedLoss,
 } from '#actors/client/system/launch-host.ts';
 import type { ServiceHost } from '#actors/client/system/service-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
@@ -40,6 +41,7 @@ import {
   recordLateUpdate,
   restoreAsLast,
   trackGivenUp,
+  updateOverlap,
 } from './given-up-attempts.ts';
 import { listLaunched } from './launches.ts';
 import type { MetricsCollector } from './metrics.ts';
@@ -101,7 +103,11 @@ export class AttemptController implements LaunchListener {
         // This task was prefetched to run in the allocation of the first one, but that was
         // withdrawn or queued again. There is no series to join, so this task is queued again too.
         const lacksAllocation = taskId !== id && series === undefined;
-        if (isDenied || lacksAllocation || this.isAvoided(task, ranks)) {
+        // Two tasks that must stay apart can be placed in one turn, before either request excludes
+        // the other's host.
+        const excluded = requests.lostTasks.listExcludedHosts(task);
+        const isExcluded = ranks.some(({ hostname }) => excluded.includes(hostname));
+        if (isDenied || lacksAllocation || isExcluded || this.isAvoided(task, ranks)) {
           requests.enqueue(task);
           continue;
         }
@@ -164,7 +170,7 @@ export class AttemptController implements LaunchListener {
     if (task !== undefined) this.deps.taskStore.markDirty(task);
   }
 
-  onStatus(status: TaskStatus, revocation?: Revocation): void {
+  onStatus(status: TaskStatus, revocation?: Revocation, loss?: UnannouncedLoss): void {
     const attemptId = status.task_id.value as AttemptId;
     const task = this.findTask(attemptId);
     const launched = task && listLaunched(task).find((one) => one.attemptId === attemptId);
@@ -174,6 +180,7 @@ export class AttemptController implements LaunchListener {
       return;
     }
     const attempt = task.attempt!;
+    if (loss !== undefined) attempt.loss ??= loss;
     // The agent has evicted a revocable attempt because the host ran out of memory. An eviction
     // uses no retry, so a task that caused the shortage itself would be requeued forever. It
     // therefore borrows no cpus again.
@@ -193,7 +200,7 @@ export class AttemptController implements LaunchListener {
     const wallSeconds = status.used?.wallSeconds;
     if (wallSeconds !== undefined)
       attempt.startedAtMs &&= Math.round((status.timestamp - wallSeconds) * 1000);
-    trackGivenUp(task, status);
+    trackGivenUp(task, launched, status);
     if (rank === undefined) this.applyStatus(task, attempt, status);
     else this.gangs.applyStatus(task, attempt as Gang, rank, status);
     this.finishAfterLateSuccess(task);
@@ -254,11 +261,13 @@ export class AttemptController implements LaunchListener {
     const atMs = clock.wallMs();
     taskStore.writeReleaseFirst(task);
     recordEarlierAttempt(task);
+    updateOverlap(task, this.deps.launches);
     task.attempts += 1;
     const attemptId = buildAttemptId(task, task.attempts);
-    const placements = ranks.map(({ agentId, hostname, nodeName, resources }) => ({
+    const placements = ranks.map(({ agentId, hostname, machineName, nodeName, resources }) => ({
       agentId,
       hostname,
+      ...(machineName !== hostname && { machineName }),
       ...(nodeName && { nodeName }),
       resources,
     }));

@@ -15,6 +15,11 @@ export function isJob({ request }: Task): boolean {
 
 /** Returns the constraints that the task's resource request needs beyond its own. */
 export function listAvoidingConstraints(host: LaunchHost, task: Task): Constraint[] {
+  // Only that host's agent can kill the earlier attempt, and it does so before it takes a launch.
+  if (task.overlap?.hasFailed) {
+    const because = 'it waits for the host on which an earlier attempt may still run';
+    return [{ attribute: 'hostname', equals: task.overlap.hostname, because }];
+  }
   const own = task.failedOn === undefined ? [] : [excludeHost(task.failedOn)];
   const suspects = findSuspectsConstraint(host, task);
   return suspects === undefined ? own : [...own, suspects];

@@ -4,20 +4,20 @@
  * task, unless a later attempt has started. And it may be the reason why a later attempt fails.
  */
 
+import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { StatusUpdate } from '#protocol/agents/messages.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
-import type { TaskEventType } from '../model/chart.ts';
 import { sumSpent, toAttemptView } from '../model/earlier-attempts.ts';
-import type { Attempt, Rank, Task, TransitionDetails } from '../model/task.ts';
+import type { Attempt, Rank, Task } from '../model/task.ts';
 import { isLostWithAgent } from './statuses.ts';
 
 /** Keeps `givenUp` and `overlap` current. Call before a launch's status is applied to its task. */
-export function trackGivenUp(task: Task, status: TaskStatus): void {
+export function trackGivenUp(task: Task, launched: Attempt | Rank, status: TaskStatus): void {
   const { attemptId } = task.attempt!;
   if (status.reason === 'REASON_AGENT_REMOVED') {
     task.givenUp = { attemptId, spentBefore: task.earlier?.spent };
-    task.overlap ??= 'possible';
+    task.overlap = { agentId: launched.agentId, hostname: launched.hostname };
   }
   // Who requeues a task wants it to run again, whatever its result was. And a later attempt that
   // has started may have truncated the output, or changed other files of the earlier one.
@@ -73,26 +73,13 @@ export function restoreAsLast(task: Task, attempt: Attempt): void {
   task.attempt = attempt;
 }
 
-/**
- * Returns the details with which a failed attempt is requeued, or undefined if its failure counts.
- *
- * The attempt that was given up may have run beside this one, and for example have removed its
- * files. Its agent may never return to tell us, so we do not wait. We excuse one failure of a task,
- * which therefore runs at most once more if the fault is its own.
- */
-export function excuseFailure(
-  task: Task,
-  event: TaskEventType,
-  details: TransitionDetails,
-): TransitionDetails | undefined {
-  if (event !== 'ATTEMPT_FAILED' && event !== 'ATTEMPT_FAILED_PERMANENTLY') return undefined;
-  if (task.chart.state === 'TASK_KILLING' || task.chart.context.killRequested) return undefined;
-  // This attempt has failed before its command started, and the late success will end the task.
-  if (findLateSuccess(task) !== undefined) return details;
-  if (task.overlap !== 'possible' || task.request.requeue === false) return undefined;
-  task.overlap = 'excused';
-  const message = `${details.message ?? 'It failed'}; an earlier attempt on an unreachable agent may have run beside it`;
-  return { ...details, message };
+/** Call before the task's next attempt is launched. */
+export function updateOverlap(task: Task, launches: LaunchHost): void {
+  const { overlap } = task;
+  // An agent kills the attempts that were given up before it becomes active again. And an attempt
+  // that was given up excuses only one failure, because its agent may never return.
+  if (overlap?.hasFailed || (overlap && !launches.isAway(overlap.agentId)))
+    task.overlap = undefined;
 }
 
 function findGivenUp({ givenUp, attempt, earlier }: Task): Attempt | undefined {

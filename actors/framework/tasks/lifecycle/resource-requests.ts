@@ -7,6 +7,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { getBorrowsAfterMs, toLendingFields } from '../model/revocable.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { listAvoidingConstraints } from './avoided-hosts.ts';
+import { LostTasks } from './lost-tasks.ts';
 import { mayPrefetch } from './prefetcher.ts';
 import { listPrerequisites } from './prerequisites.ts';
 import { toResourceRequest } from './translation.ts';
@@ -17,10 +18,16 @@ import { toResourceRequest } from './translation.ts';
  */
 const FLUSH_MAX = { requests: 5000, ms: 30 } as const;
 const REQUESTS_PER_CALL = 250;
+const SEPARATION = {
+  attribute: 'hostname',
+  requirement: 'separation',
+  because: 'it runs another task that was lost with a host',
+} as const;
 
 export class ResourceRequests {
   /** The tasks that have a request, and can run only on the agents with their working directory. */
   readonly tasksWithDirectory = new Set<Task>();
+  readonly lostTasks = new LostTasks();
   private readonly host: LaunchHost;
   private readonly clock: Clock;
   /**
@@ -67,6 +74,7 @@ export class ResourceRequests {
   /** Sends the withdrawals, and as many new requests as a turn allows. */
   flush(): void {
     const { clock, withdrawn } = this;
+    for (const task of this.lostTasks.takeOutdated()) if (hasRequest(task)) this.enqueue(task);
     const untilMs = clock.monotonicMs() + FLUSH_MAX.ms;
     for (let sent = 0; withdrawn.length > 0 || this.hasUnsent; ) {
       const requests = this.takeUnsent();
@@ -92,7 +100,7 @@ export class ResourceRequests {
       tasks.push(task);
     }
     if (this.nextUnsent === unsent.length) unsent.length = this.nextUnsent = 0;
-    return tasks.map((task) => toPlacementRequest(this.host, task));
+    return tasks.map((task) => toPlacementRequest(this.host, task, this.lostTasks));
   }
 }
 
@@ -101,11 +109,12 @@ export function hasRequest(task: Task): boolean {
   return task.requestState !== undefined;
 }
 
-function toPlacementRequest(host: LaunchHost, task: Task): PlacementRequest {
+function toPlacementRequest(host: LaunchHost, task: Task, lostTasks: LostTasks): PlacementRequest {
   const { id, order, element } = task;
   const { revocable, hasImage } = toLendingFields(task);
   const requested = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
   const more = listAvoidingConstraints(host, task);
+  for (const not of lostTasks.listExcludedHosts(task)) more.push({ ...SEPARATION, not });
   if (!host.obstacles.isEmpty)
     more.push(...host.obstacles.listConstraints(listPrerequisites(host, task)));
   if (more.length > 0) requested.constraints = [...(requested.constraints ?? []), ...more];

@@ -20,6 +20,7 @@ import type { FailureOrigin, Task, TransitionDetails } from '../model/task.ts';
 import type { TaskTransitions } from '../model/transitions.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { couldRunWithout, isJob } from './avoided-hosts.ts';
+import { findLateSuccess } from './given-up-attempts.ts';
 import { hasStepServers, listPrerequisites } from './prerequisites.ts';
 import { hasRequest, type ResourceRequests } from './resource-requests.ts';
 import { TimerQueue } from './timer-queue.ts';
@@ -33,6 +34,11 @@ const SIBLINGS_EXPECTED_MS = 10_000;
 const SIBLINGS_RECENT_MS = 60_000;
 /** How often we check that a task which waits for another host can still get one. */
 const WAIT_CHECK_INTERVAL_MS = 30_000;
+/**
+ * How long a task that has failed beside an earlier attempt waits for that attempt's agent. A host
+ * that is silent for longer is probably off, and the owner still has to learn the task's result.
+ */
+const OVERLAP_WAIT_MS = 900_000;
 /** Each host of a failed gang costs a visit of all agents. */
 const GANG_HOSTS_MAX = 8;
 
@@ -75,6 +81,7 @@ export class SecondTries {
   ): void {
     const { lifecycle } = this.deps;
     const isFailure = isUnexplainedFailure(task, event, details);
+    if (isFailure && this.excuseOverlap(task, event, details)) return;
     const hadOutage = isFailure && !origin.failedWithHost && this.hadOutage(task, details);
     const failedWithHost = origin.failedWithHost || hadOutage;
     if (!isFailure || !this.judgeFailure(task, event, details, { ...origin, failedWithHost })) {
@@ -92,6 +99,39 @@ export class SecondTries {
     const { slicer, clock } = this.deps;
     const due = this.waitChecks.fireDue(clock.monotonicMs(), (task) => this.checkWait(task));
     slicer.runIfIdle(this, due);
+  }
+
+  /**
+   * Requeues a task whose failure may be due to an attempt that was given up (decision 156), and
+   * returns whether it has. That attempt may have held a lock, or removed files, so the failure says
+   * nothing about the task or its host. If it still runs, a repeat would fail in the same way, so
+   * the task first waits for its agent: see `listAvoidingConstraints`.
+   */
+  private excuseOverlap(task: Task, event: TaskEventType, details: TransitionDetails): boolean {
+    const { overlap, request } = task;
+    // This attempt has failed before its command started, so the late success ends the task.
+    const hasSucceeded = findLateSuccess(task) !== undefined;
+    const mayRepeat = overlap !== undefined && request.requeue !== false && event !== 'AGENT_LOST';
+    if (!hasSucceeded && !mayRepeat) return false;
+    task.hadSecondTry = true;
+    task.overlap = overlap && { ...overlap, hasFailed: true };
+    this.checkOverlap(task);
+    const message = `${details.message ?? details.reason}; an earlier attempt on an unreachable host may have run beside it`;
+    this.deps.lifecycle.send(
+      task,
+      'ATTEMPT_DRAINED',
+      hasSucceeded ? details : { ...details, message },
+    );
+    return true;
+  }
+
+  /** Ends the task's wait for the agent of an earlier attempt, if that is back or is overdue. */
+  private checkOverlap(task: Task): void {
+    const { clock, launches } = this.deps;
+    const { overlap, attempt } = task;
+    if (!overlap?.hasFailed) return;
+    const isOverdue = clock.wallMs() - (attempt!.endedAtMs ?? 0) > OVERLAP_WAIT_MS;
+    if (isOverdue || !launches.isAway(overlap.agentId)) task.overlap = undefined;
   }
 
   /** Records the failure, and returns whether the task gets its second try. */
@@ -170,7 +210,7 @@ export class SecondTries {
     if (chart.state === 'TASK_BLOCKED' || (chart.isFinal && !hasFinished) || !isJob(task)) return;
     const othersAtMs = this.getOthersSeenAtMs(owner, id);
     this.activities.set(owner, { lastId: id, lastAtMs: clock.wallMs(), othersAtMs });
-    if (failedOn !== undefined && chart.value === 'queued')
+    if ((failedOn !== undefined || task.overlap?.hasFailed) && chart.value === 'queued')
       this.waitChecks.set(task, clock.monotonicMs() + WAIT_CHECK_INTERVAL_MS);
     // An array has no attempt of its own.
     if (!hasFinished || attempt === undefined) return;
@@ -180,24 +220,33 @@ export class SecondTries {
     if (failedOn !== undefined) launches.suspects.confirmFailure(run, failedOn);
   }
 
-  /**
-   * Lets a waiting task use the host on which it has failed, if the others have gone away. We also
-   * do that if its command has failed and no sibling has come after all, because other users may keep the
-   * other hosts busy for days, while its owner waits to hear of a typing error.
-   */
+  /** Lifts the restrictions of a queued task that are no longer worth its wait. */
   private checkWait(task: Task): void {
-    const { clock, launches, requests, taskStore } = this.deps;
-    const { failedOn, chart, attempt } = task;
-    if (failedOn === undefined || chart.value !== 'queued') return;
-    const isWorthWaiting = attempt?.startedAtMs === undefined || this.hasSiblings(task);
-    if (isWorthWaiting && couldRunWithout(launches, task, failedOn)) {
+    const { clock, requests, taskStore } = this.deps;
+    const { failedOn, overlap, chart } = task;
+    if (chart.value !== 'queued') return;
+    this.checkOverlap(task);
+    this.checkFailedOn(task);
+    if (task.failedOn !== undefined || task.overlap?.hasFailed)
       this.waitChecks.set(task, clock.monotonicMs() + WAIT_CHECK_INTERVAL_MS);
-      return;
-    }
-    launches.suspects.withdrawFailure(toEndedRun(task), failedOn);
-    task.failedOn = undefined;
+    if (task.failedOn === failedOn && task.overlap === overlap) return;
     taskStore.markDirty(task);
     if (hasRequest(task)) requests.enqueue(task);
+  }
+
+  /**
+   * Lets a task use the host on which it has failed, if the others have gone away. We also do that
+   * if its command has failed and no sibling has come after all, because other users may keep the
+   * other hosts busy for days, while its owner waits to hear of a typing error.
+   */
+  private checkFailedOn(task: Task): void {
+    const { launches } = this.deps;
+    const { failedOn, attempt } = task;
+    if (failedOn === undefined) return;
+    const isWorthWaiting = attempt?.startedAtMs === undefined || this.hasSiblings(task);
+    if (isWorthWaiting && couldRunWithout(launches, task, failedOn)) return;
+    launches.suspects.withdrawFailure(toEndedRun(task), failedOn);
+    task.failedOn = undefined;
   }
 }
 

@@ -10,12 +10,22 @@ import { InspectedCollection } from '#actors/core/inspected-collection.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Inspection } from '#actors/ports/inspection.ts';
 import { taskMachine } from '#machines/scheduling/task.ts';
-import { limits } from '#protocol/core/limits.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
-import { createTaskChart, type TaskAction, type TaskEventType, taskChart } from '../model/chart.ts';
-import { recordChanges } from '../model/request.ts';
+import {
+  createTaskChart,
+  type TaskAction,
+  type TaskChart,
+  type TaskEventType,
+  taskChart,
+} from '../model/chart.ts';
+import {
+  describeRequeueLimit,
+  getRejectionDelayMs,
+  recordRequeue,
+  resetRequeueCounts,
+} from '../model/requeues.ts';
 import {
   addHistory,
   getKillGraceMs,
@@ -30,7 +40,6 @@ import type { TaskStore } from '../store/task-store.ts';
 import { ArrayController } from './arrays.ts';
 import { DependencyTracker } from './dependency-tracker.ts';
 import type { TaskEventPublisher } from './events.ts';
-import { excuseFailure } from './given-up-attempts.ts';
 import { amendLaunches, killLaunches, listLaunched } from './launches.ts';
 import { LeaseTracker } from './lease-tracker.ts';
 import type { MetricsCollector } from './metrics.ts';
@@ -38,12 +47,6 @@ import { recallRejections } from './prerequisites.ts';
 import type { ResourceRequests } from './resource-requests.ts';
 import { PAST_DEADLINE, withCause } from './statuses.ts';
 import { TimerQueue } from './timer-queue.ts';
-
-/** The delay before a rejected attempt is retried, so that an agent that rejects every launch causes no busy loop. */
-const REJECTION_BACKOFF_MS = 500;
-/** The delays of `countLoss` are 10, 30, 90, 270 and 810 s, which add up to 20 minutes. */
-const LOSS_BACKOFF_MS = 10_000;
-const LOSS_BACKOFF_FACTOR = 3;
 
 export interface LifecycleDeps {
   readonly slicer: CommitSlicer;
@@ -110,11 +113,6 @@ export class TaskLifecycle implements TaskTransitions {
   }
 
   send(task: Task, event: TaskEventType, details: TransitionDetails): void {
-    const excused = excuseFailure(task, event, details);
-    if (excused !== undefined) {
-      this.send(task, 'ATTEMPT_DRAINED', excused);
-      return;
-    }
     const before = task.chart;
     const { next, actions } = taskChart.advance(before, event);
     task.chart = next;
@@ -124,6 +122,7 @@ export class TaskLifecycle implements TaskTransitions {
     const hasRun = before.isActive && event !== 'ATTEMPT_REFUSED' && task.attempt !== undefined;
     const isRestart = hasRun && !next.isActive && !next.isFinal;
     if (isRestart) task.restarts = (task.restarts ?? 0) + 1;
+    this.countRequeue(task, before, event, details);
     if (next.state !== before.state || task.history.length === 0) {
       this.recordState(task, withCause(task, before, details, this.deps.clock));
       this.deps.metrics.onStateChanged(task, before.state);
@@ -132,13 +131,14 @@ export class TaskLifecycle implements TaskTransitions {
     this.inspected?.changed(task, event);
     if (next.value !== 'blocked') this.dependencies.unpin(task);
     if (event === 'LAUNCHED') this.dependencies.markEnded(task);
-    for (const action of actions) this.runAction(action, task, event);
+    for (const action of actions) this.runAction(action, task);
+    if (before.isActive && describeRequeueLimit(task) !== undefined)
+      this.holdAtLimit(task, details);
     // A held element would occupy one of its array's `atOnce` slots. Parking frees the slot.
     if (task.element !== undefined && next.context.held && !next.isActive && !next.isFinal) {
       this.arrays.park(task);
       this.arrays.advance(task.element.array);
     }
-    if (event === 'AGENT_LOST') this.countLoss(task, details);
     if (isRestart || next.isFinal) this.leases.onHolderStopped(task);
     this.dependencies.propagate();
   }
@@ -161,7 +161,10 @@ export class TaskLifecycle implements TaskTransitions {
     const end = task.ends?.at(-1);
     if (end !== undefined) end.outcome = getOutcome(task);
     task.chart = createTaskChart(array ? 1 : request.retry.attempts, before.context.held);
-    task.endedAtMs = task.exitCode = task.signal = task.losses = undefined;
+    task.endedAtMs = task.exitCode = task.signal = undefined;
+    const details = { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' } as const;
+    task.requeues &&= { causes: task.requeues.causes };
+    if (task.attempt !== undefined) recordRequeue(task, details);
     task.openDependencies = 0;
     task.failedOn = task.hadSecondTry = undefined;
     task.restarts = (task.restarts ?? 0) + 1;
@@ -170,7 +173,6 @@ export class TaskLifecycle implements TaskTransitions {
     metrics.onStateChanged(task, before.state);
     this.inspected?.added(task);
     this.armTimers(task);
-    const details = { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' } as const;
     // An array is reopened only if it has already waited for its dependencies (actions/reopen.ts).
     if (array === undefined) this.dependencies.track(task, details);
     else this.unblock(task, details);
@@ -195,7 +197,7 @@ export class TaskLifecycle implements TaskTransitions {
     if (value === 'queued') this.enqueue(task);
     if (value !== 'retrying') return;
     // The clock may have been set back since the retry was scheduled.
-    const delayMsMax = Math.max(REJECTION_BACKOFF_MS, getRetryDelayMs(task));
+    const delayMsMax = Math.max(getRejectionDelayMs(task) ?? 0, getRetryDelayMs(task));
     this.scheduleRetry(task, Math.min(delayMsMax, Math.max(0, (task.retryAtMs ?? atMs) - atMs)));
   }
 
@@ -287,31 +289,31 @@ export class TaskLifecycle implements TaskTransitions {
     );
   }
 
-  /**
-   * An attempt that is lost with its agent uses no retry, so a loss that repeats would loop
-   * forever. If only its exit is unknown, because its wrapper (the command's parent process) died,
-   * the task may be killing the wrapper itself. That delays its next start after
-   * `limits.lossesPerTask` losses.
-   */
-  private countLoss(task: Task, details: TransitionDetails): void {
-    if (details.reason !== 'REASON_EXIT_UNKNOWN') return;
-    task.losses = (task.losses ?? 0) + 1;
-    const delays = task.losses - limits.lossesPerTask;
-    // The task is not queued after the loss if it is held or its kill was requested.
-    if (delays < 1 || task.chart.value !== 'queued') return;
-    const exponent = Math.min(delays, limits.lossesPerTask) - 1;
-    const delayMs = LOSS_BACKOFF_MS * LOSS_BACKOFF_FACTOR ** exponent;
-    task.request = recordChanges(task, {
-      beginAtMs: Math.ceil(this.deps.clock.wallMs() + delayMs),
-    });
-    this.armTimers(task);
-    this.send(task, 'POSTPONED', details);
-  }
-
   private blockAgain(task: Task, details: TransitionDetails): void {
     this.send(task, 'DEPENDENCIES_CHANGED', details);
     for (const element of task.array?.live.values() ?? []) this.arrays.park(element);
     this.dependencies.track(task, details);
+  }
+
+  /** Call after each transition. The task was requeued if the chart has refunded its attempt. */
+  private countRequeue(
+    task: Task,
+    before: TaskChart,
+    event: TaskEventType,
+    details: TransitionDetails,
+  ): void {
+    if (event === 'RELEASED' && describeRequeueLimit(task) !== undefined) resetRequeueCounts(task);
+    // An array has no attempt, nor has a prefetched task that was taken back.
+    if (!before.isActive || task.chart.isActive || task.attempt === undefined) return;
+    if (task.chart.context.attemptsLeft > before.context.attemptsLeft)
+      recordRequeue(task, withCause(task, before, details, this.deps.clock), event);
+    else if (task.requeues !== undefined) task.requeues.rejections = undefined;
+  }
+
+  private holdAtLimit(task: Task, details: TransitionDetails): void {
+    // The task may be held already, by `scontrol requeuehold`.
+    if (!task.chart.context.held) this.send(task, 'HELD', details);
+    if (task.chart.value === 'retrying') this.send(task, 'RETRY_DUE', details);
   }
 
   private armTimers(task: Task): void {
@@ -320,7 +322,7 @@ export class TaskLifecycle implements TaskTransitions {
     this.deadlines.set(task, deadlineAtMs);
   }
 
-  private runAction(action: TaskAction, task: Task, event?: TaskEventType): void {
+  private runAction(action: TaskAction, task: Task): void {
     const { deps } = this;
     switch (action) {
       case 'enqueue':
@@ -330,10 +332,7 @@ export class TaskLifecycle implements TaskTransitions {
         deps.requests.dequeue(task);
         return;
       case 'scheduleRetry':
-        this.scheduleRetry(
-          task,
-          event === 'ATTEMPT_REFUSED' ? REJECTION_BACKOFF_MS : getRetryDelayMs(task),
-        );
+        this.scheduleRetry(task, getRejectionDelayMs(task) ?? getRetryDelayMs(task));
         return;
       case 'cancelRetry':
         this.retries.set(task, undefined);

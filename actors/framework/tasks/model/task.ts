@@ -1,13 +1,19 @@
 /** The Task and Attempt records of the `tasks` framework. */
 
-import type { LaunchRecord } from '#actors/client/system/launch-host.ts';
+import type { LaunchRecord, UnannouncedLoss } from '#actors/client/system/launch-host.ts';
 import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Spent } from '#protocol/tasks/history-api.ts';
 import type { NotificationView } from '#protocol/tasks/task-completion.ts';
 import type { TaskChanges, TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskReason, TaskState } from '#protocol/tasks/task-states.ts';
-import type { AttemptView, HistoryEntry, RankView, Used } from '#protocol/tasks/task-views.ts';
+import type {
+  AttemptView,
+  HistoryEntry,
+  RankView,
+  RequeueView,
+  Used,
+} from '#protocol/tasks/task-views.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { ArrayProgress } from './array-progress.ts';
 import type { TaskChart, TaskEventType } from './chart.ts';
@@ -33,6 +39,8 @@ export interface Attempt extends AttemptView {
   /** For a gang: its tasks, by rank. */
   readonly ranks?: readonly Rank[];
   firstFailure?: FirstFailure;
+  /** Set once the attempt, or one of its ranks, has vanished without notice. */
+  loss?: UnannouncedLoss;
   /** For a prefetched attempt: the first attempt of its series, whose allocation it uses. */
   readonly series?: AttemptId;
 }
@@ -44,8 +52,6 @@ export interface StoredTaskFields {
   /** The highest priority that the owner may set, if a manager has decided it. The default is 0. */
   priorityMax?: number | undefined;
   attempts: number;
-  /** The number of attempts that were lost with their wrapper. */
-  losses?: number;
   /** The host on which the task has last failed, and which its next attempts avoid. */
   failedOn?: string | undefined;
   /** A failed attempt has been repeated without using a retry: see lifecycle/second-tries.ts. */
@@ -72,8 +78,8 @@ export interface StoredTaskFields {
    * the usage of the attempts before it. Release 1.3 drops this field and the next, which is safe.
    */
   givenUp?: { readonly attemptId: string; readonly spentBefore: Spent | undefined } | undefined;
-  /** An attempt that was given up may run beside later ones. That excuses one failure. */
-  overlap?: 'possible' | 'excused' | undefined;
+  overlap?: Overlap | undefined;
+  requeues?: Requeues | undefined;
   /** Oldest first. An end from before the cluster version 1.2 has no entry. */
   ends?: readonly StoredEnd[] | undefined;
   /** Set when a task with `notify` has ended. */
@@ -230,6 +236,14 @@ export interface FirstFailure {
   readonly origin?: FailureOrigin;
 }
 
+/** Where an attempt that was given up may still run, beside the task's next one. */
+export interface Overlap {
+  readonly agentId: AgentId;
+  readonly hostname: string;
+  /** The next attempt has failed, and the task waits for this agent before it runs again. */
+  readonly hasFailed?: true;
+}
+
 /** Where an attempt has ended, and what the agent knows about the cause. */
 export interface FailureOrigin {
   readonly hostname: string;
@@ -250,6 +264,21 @@ export interface ArrayElement {
   readonly position: number;
   /** The element was created ahead of its turn, in order to hold or change it. */
   readonly isEarly?: true | undefined;
+}
+
+/** See requeues.ts. The counts begin again when the task is released at a limit, or reopened. */
+export interface Requeues {
+  /** The losses that count. */
+  readonly losses?: number | undefined;
+  /** The losses of several hosts at once. */
+  readonly massLosses?: number | undefined;
+  /** The rejections since the last attempt that ran. */
+  rejections?: number | undefined;
+  /**
+   * Oldest first. They are not stored in the attempts, because release 1.3 would show unknown
+   * fields of those to every user, and a message may quote a path.
+   */
+  readonly causes: readonly RequeueView[];
 }
 
 export interface EarlierAttempts {
