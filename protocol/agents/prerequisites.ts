@@ -30,8 +30,8 @@ export const prerequisite = record({
   account: optional(longText),
   /** See `encodeAccount`. */
   isUid: optional(flag),
-  /** The user has only named it, so it may exist nowhere. */
-  isUnproved: optional(flag),
+  /** The request names it, in `cwd` or `user`, and it need not exist on every host. */
+  isWritten: optional(flag),
 });
 export type Prerequisite = Checked<typeof prerequisite>;
 
@@ -42,6 +42,8 @@ export const obstacle = record({
   message: reasonText,
   /** The host has answered that there is no such account or directory. Else the host is at fault. */
   isMissing: optional(flag),
+  /** The automounter cannot mount the directory. Its server may be away, or not serve this host. */
+  isUnmounted: optional(flag),
 });
 export type Obstacle = Checked<typeof obstacle>;
 

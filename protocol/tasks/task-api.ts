@@ -65,13 +65,15 @@ export const taskEndpoints = {
     request: submitRequest,
     /**
      * `number` is absent if an idempotency key finds a task that has moved to the history. With
-     * `keepsMarker`, a host still has to see the marker file, and its agent removes it.
+     * `keepsMarker`, a host still has to see the marker file, and its agent removes it. `warning`
+     * says that the task was accepted although no host has its directory or account yet.
      */
     reply: replyType<{
       taskId: string;
       number?: number;
       state: TaskState;
       keepsMarker?: boolean;
+      warning?: string;
     }>(),
     permission: ({ queue }) => ({ right: 'submit', role: queue }),
     audit: (request, reply) => auditFrequent(reply.taskId ?? request.name),

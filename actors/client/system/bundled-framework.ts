@@ -9,6 +9,7 @@
  */
 
 import type { z } from 'zod';
+import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { Metrics } from '#protocol/cluster/cluster-api.ts';
 import type { TimeLimits } from '#protocol/cluster/role-api.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
@@ -76,6 +77,11 @@ export interface DirectorySearch {
     marker: string | undefined,
     found: (agents: readonly AgentId[]) => void,
   ): void;
+  /**
+   * Asks whether every host answers that it has no such account or path. `done` is called once, now
+   * or later; never if the leadership ends first.
+   */
+  isMissingEverywhere(prerequisite: Prerequisite, done: (isMissing: boolean) => void): void;
 }
 
 /** Stores the secrets of tasks on the masters' disks. */

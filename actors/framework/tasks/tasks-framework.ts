@@ -119,6 +119,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       clock,
       slicer: deps.slicer,
       search: deps.directories,
+      launches: deps.launches,
       // The user `local` is an operator, and may run tasks under any account.
       getAccount: (owner) => (owner === LOCAL_USER ? undefined : deps.getAccount(owner)),
       onMoreAgents: (task) => {

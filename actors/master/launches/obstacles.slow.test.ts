@@ -8,6 +8,7 @@ const cwd = '/home/ada';
 const job = { name: 'job', cwd, cwdMarker: '1:2:3', requeue: false };
 const missing: Obstacle = { kind: 'directory', path: cwd, message: 'gone', isMissing: true };
 const hung: Obstacle = { kind: 'directory', path: cwd, message: 'no answer' };
+const unmounted: Obstacle = { kind: 'directory', path: cwd, message: 'autofs', isUnmounted: true };
 
 function createWorld() {
   const cluster = new SmallCluster();
@@ -73,12 +74,48 @@ test('the queue does not go to the host, and other directories do', () => {
   expect(cluster.get(other).attempt?.agentId).toBe('a1');
 });
 
-test('a deleted directory waits and a mistyped one fails, and no host is blamed', () => {
-  const [deleted, mistyped] = [createWorld(), createWorld()];
-  expect(deleted.cluster.get(deleted.submit({}, missing, missing)).state).toBe('TASK_QUEUED');
-  const taskId = mistyped.submit({ cwdMarker: undefined }, missing, missing);
-  expect(mistyped.cluster.get(taskId).reason).toBe('REASON_LAUNCH_FAILED');
-  expect([...deleted.listProblems(), ...mistyped.listProblems()]).toEqual([]);
+test.each([job.cwdMarker, undefined])(
+  'a directory that is deleted after the submission is awaited, and no host is blamed (marker: %s)',
+  (cwdMarker) => {
+    const { cluster, master, submit, repair, listProblems } = createWorld();
+    const taskId = submit({ cwdMarker }, missing, missing);
+    expect([cluster.get(taskId).state, listProblems()]).toEqual(['TASK_QUEUED', []]);
+    cluster.failOver(master);
+    cluster.run(15_000);
+    expect(cluster.get(taskId)).toMatchObject({ state: 'TASK_QUEUED', attempts: 2 });
+    repair();
+    expect(cluster.get(taskId).state).toBe('TASK_RUNNING');
+  },
+);
+
+test('a written directory waits for an automounter that fails on all hosts, which is a problem', () => {
+  const { cluster, submit, repair, listProblems } = createWorld();
+  const before = submit({ cwdMarker: undefined }, unmounted, unmounted);
+  const during = cluster.submit({ name: 'during', cwd });
+  expect(listProblems()).toEqual([unmounted.message, unmounted.message]);
+  repair();
+  expect([before, during].map((id) => cluster.get(id).state)).toEqual(
+    Array(2).fill('TASK_RUNNING'),
+  );
+  expect(listProblems()).toEqual([]);
+});
+
+test("an automounter that has never had the submitter's directory is no problem", () => {
+  const { cluster, agents, listProblems } = createWorld();
+  agents[1]!.obstacle = unmounted;
+  const taskId = cluster.submit(job);
+  cluster.run(15_000);
+  expect([cluster.get(taskId).state, listProblems()]).toEqual(['TASK_RUNNING', []]);
+});
+
+test.each([
+  ['has never had', true, []],
+  ['has lost', false, ['gone, although another host has it']],
+])('a host that %s a written directory is avoided', (_, isEarly, problems) => {
+  const { cluster, agents, submit, ran, listProblems } = createWorld();
+  if (isEarly) agents[0]!.obstacle = missing;
+  submit({ cwdMarker: undefined, array: { indices: '1-4' } }, missing);
+  expect([ran.length, listProblems(), cluster.crashes]).toEqual([4, problems, []]);
 });
 
 test.each([

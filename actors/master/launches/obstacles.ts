@@ -4,7 +4,8 @@
  * what each agent has last answered, in a probe or by rejecting a launch. Tasks avoid an agent that
  * lacks one of theirs until a probe succeeds there (decision 140).
  *
- * A prerequisite is *unproved* if only the user has named it, so that it may be a typing error.
+ * No answer ends a task: a typing error is refused at the submission (../relay/directories.ts), and
+ * whatever is missing afterwards may return.
  */
 
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
@@ -55,17 +56,20 @@ interface Answer {
   readonly sinceMs: number;
   /** The agent has had the prerequisite, or was given a task that needs it. */
   readonly isExpected: boolean;
+  /** The agent has had it, or the task that it rejected did not merely name it. */
+  readonly isKnownThere: boolean;
   /** From the last probe that found the directory. */
   readonly fingerprint: string | undefined;
 }
 
+/** `needed` is set if the agent has rejected a task, and is that task's prerequisite. */
+type Result = ProbeAnswer & { readonly needed?: Prerequisite };
+
 interface Entry {
   readonly key: string;
-  prerequisite: Prerequisite;
+  readonly prerequisite: Prerequisite;
   readonly answers: Map<AgentId, Answer>;
   usedAtMs: number;
-  /** The user has named what no agent has, so the task's next launch fails. */
-  isMistake?: boolean;
 }
 
 export class ObstacleTracker implements LaunchObstacles {
@@ -128,7 +132,7 @@ export class ObstacleTracker implements LaunchObstacles {
     for (const one of prerequisites) {
       const entry = this.use(one);
       if (entry.answers.has(agentId)) continue;
-      this.record(entry, agentId, { obstacle: { kind: one.kind, message } });
+      this.record(entry, agentId, { obstacle: { kind: one.kind, message }, needed: one });
       // That is no problem of the host until it says so.
       this.deps.agents.avoid(agentId, entry.key, undefined);
     }
@@ -162,33 +166,29 @@ export class ObstacleTracker implements LaunchObstacles {
   }
 
   onReply(reply: AgentMessages['directoryProbed']): void {
-    const { agentId, requestId, obstacle, error } = reply;
+    const { agentId, requestId, obstacle, fingerprint, error } = reply;
     const { entry, atMs } = this.requests.get(requestId) ?? {};
     // The reply answers an earlier leader, or its probe or prerequisite has expired since.
     if (entry === undefined || this.entries.get(entry.key) !== entry) return;
-    this.record(entry, agentId, reply, atMs);
-    if (reply.fingerprint && this.deps.hosts.findAgent(agentId))
+    this.record(entry, agentId, { obstacle, fingerprint }, atMs);
+    if (fingerprint && this.deps.hosts.findAgent(agentId))
       this.lastProved.set(getAgentName(agentId), entry.prerequisite);
     // Every probe also tells about its account.
-    const { kind, account, isUid, isUnproved } = entry.prerequisite;
+    const { kind, account, isUid } = entry.prerequisite;
     if (kind !== 'directory' || account === undefined || (error && !obstacle)) return;
     const answer = obstacle?.kind === 'account' ? { obstacle } : {};
-    this.record(this.use({ kind: 'account', account, isUid, isUnproved }), agentId, answer, atMs);
+    this.record(this.use({ kind: 'account', account, isUid }), agentId, answer, atMs);
   }
 
-  /** Records a rejection. Returns a failure instead if the user has named what no agent has. */
-  onUpdate(launch: Launch, update: StatusUpdate): StatusUpdate {
-    const { obstacle } = update;
-    if (obstacle === undefined) return update;
+  /** Records the rejection of a launch. */
+  onUpdate(launch: Launch, { obstacle }: StatusUpdate): void {
+    if (obstacle === undefined) return;
     const lacking = launch.framework.launchOwner
       .listPrerequisites?.(launch)
       .find(({ kind, path }) => kind === obstacle.kind && path === obstacle.path);
     // The launch names no such prerequisite. Those of external frameworks name none at all.
-    if (lacking === undefined) return update;
-    const entry = this.use(lacking);
-    this.record(entry, launch.agentId, { obstacle });
-    if (!obstacle.isMissing || !entry.isMistake) return update;
-    return { ...update, state: 'TASK_FAILED', reason: 'REASON_LAUNCH_FAILED' };
+    if (lacking === undefined) return;
+    this.record(this.use(lacking), launch.agentId, { obstacle, needed: lacking });
   }
 
   tick(): void {
@@ -215,7 +215,7 @@ export class ObstacleTracker implements LaunchObstacles {
       const directories = attempts
         .values()
         .flatMap((launch) => launch.framework.launchOwner.listPrerequisites?.(launch) ?? [])
-        .filter(({ kind, isUnproved }) => kind === 'directory' && !isUnproved);
+        .filter(({ kind }) => kind === 'directory');
       const distinct = [...new Map(directories.map((one) => [toKey(one), one])).values()];
       const first = (round % Math.ceil(distinct.length / IN_USE_PER_AGENT)) * IN_USE_PER_AGENT;
       for (const one of distinct.slice(first, first + IN_USE_PER_AGENT))
@@ -224,24 +224,22 @@ export class ObstacleTracker implements LaunchObstacles {
   }
 
   private probeAgain(entry: Entry, nowMs: number): void {
-    // The host that had not answered may have left.
-    this.detectMistake(entry);
     const { answers, prerequisite } = entry;
     const active = this.listActive();
     const lacking = active.filter((id) => isBlocking(answers.get(id)));
     const isMissing = lacking.some((id) => answers.get(id)!.obstacle!.isMissing);
     const witnesses = active.filter((id) => isMissing && !answers.get(id)?.obstacle);
     const id = this.createProbe(prerequisite, entry);
-    const asked = prerequisite.isUnproved ? active : [...lacking, ...witnesses.slice(0, WITNESSES)];
+    const asked = [...lacking, ...witnesses.slice(0, WITNESSES)];
     for (const agentId of asked) this.query(id, agentId);
     const intervalMs = Math.max(PROBE_INTERVAL_MS, asked.length * INTERVAL_PER_AGENT_MS);
     this.watched.set(entry, nowMs + intervalMs);
   }
 
   /** Without `askedAtMs`, the answer is the rejection of a launch. */
-  private record(entry: Entry, agentId: AgentId, result: ProbeAnswer, askedAtMs?: number): void {
+  private record(entry: Entry, agentId: AgentId, result: Result, askedAtMs?: number): void {
     const { agents, clock } = this.deps;
-    const { obstacle, fingerprint } = result;
+    const { obstacle, fingerprint, needed } = result;
     const before = entry.answers.get(agentId);
     const atMs = askedAtMs ?? clock.monotonicMs();
     // A slow probe, for example of a hanging mount, must not replace the answer to a later one.
@@ -253,44 +251,22 @@ export class ObstacleTracker implements LaunchObstacles {
         kind: obstacle.kind,
         message: obstacle.message,
         isMissing: obstacle.isMissing,
+        isUnmounted: obstacle.isUnmounted,
       },
       sinceMs: before?.obstacle ? before.sinceMs : clock.monotonicMs(),
       isExpected: before?.isExpected || askedAtMs === undefined || obstacle === undefined,
+      isKnownThere: before?.isKnownThere || (needed ? !needed.isWritten : obstacle === undefined),
       fingerprint: fingerprint ?? before?.fingerprint,
     };
     entry.answers.set(agentId, answer);
     if (isBlocking(answer) && !this.watched.has(entry)) this.watched.set(entry, atMs);
-    if (askedAtMs === undefined || obstacle?.isMissing !== before?.obstacle?.isMissing)
-      this.detectMistake(entry);
-    if (isBlocking(answer) && !entry.isMistake)
-      agents.avoid(agentId, entry.key, describeProblem(entry, answer));
+    if (isBlocking(answer)) agents.avoid(agentId, entry.key, describeProblem(entry, answer));
     else agents.allow(agentId, entry.key);
-  }
-
-  /**
-   * If every agent misses an unproved prerequisite, the user has probably mistyped it, and the task
-   * would wait forever. We then allow all agents again, and its next launch fails with the reason.
-   * A host that is down must have answered too, because it may be the one that has the
-   * prerequisite.
-   *
-   * This may visit every agent, so it is not called for every answer.
-   */
-  private detectMistake(entry: Entry): void {
-    const { agents, hosts } = this.deps;
-    const { prerequisite, answers } = entry;
-    const isMissingOn = (id: AgentId) => answers.get(id)?.obstacle?.isMissing;
-    entry.isMistake =
-      prerequisite.isUnproved === true &&
-      answers.size >= agents.size &&
-      Iterator.from(agents.all()).every(({ id }) => isMissingOn(id)) &&
-      hosts.listAbsentAgents().every(({ agentId }) => isMissingOn(agentId));
-    if (entry.isMistake) this.allowAll(entry);
   }
 
   private use(prerequisite: Prerequisite): Entry {
     const key = toKey(prerequisite);
     const entry = this.entries.get(key) ?? { key, prerequisite, answers: new Map(), usedAtMs: 0 };
-    if (!prerequisite.isUnproved) entry.prerequisite = prerequisite;
     entry.usedAtMs = this.deps.clock.monotonicMs();
     this.entries.set(key, entry);
     return entry;
@@ -308,14 +284,10 @@ export class ObstacleTracker implements LaunchObstacles {
     for (const entry of this.entries.values()) {
       const isSurplus = this.entries.size > ENTRIES_MAX && !this.watched.has(entry);
       if (nowMs - entry.usedAtMs < UNUSED_TTL_MS && !isSurplus) continue;
-      this.allowAll(entry);
+      for (const agentId of entry.answers.keys()) this.deps.agents.allow(agentId, entry.key);
       this.entries.delete(entry.key);
       this.watched.delete(entry);
     }
-  }
-
-  private allowAll({ key, answers }: Entry): void {
-    for (const agentId of answers.keys()) this.deps.agents.allow(agentId, key);
   }
 
   private listActive(): AgentId[] {
@@ -328,14 +300,19 @@ function toKey({ kind, account, isUid, path }: Prerequisite): string {
   return JSON.stringify([kind, decodeAccount(account, isUid), path]);
 }
 
-/** No task goes to an agent that has never had its directory, so that needs no further probe. */
+/**
+ * No task goes to an agent that has never had its directory, so that needs no further probe. The
+ * same holds for its automounter, which is also asked for homes that are local to another host.
+ */
 function isBlocking(answer: Answer | undefined): boolean {
-  return answer?.obstacle !== undefined && (answer.isExpected || !answer.obstacle.isMissing);
+  if (answer?.obstacle === undefined) return false;
+  return answer.isExpected || !(answer.obstacle.isMissing || answer.obstacle.isUnmounted);
 }
 
 /**
  * Returns undefined unless the host is at fault. What it misses may have been deleted everywhere,
- * so another host must have had the same account or directory since.
+ * so another host must have had the same account or directory since. And a written directory, such
+ * as /scratch, may never have been on this host.
  */
 function describeProblem({ answers, prerequisite }: Entry, own: Answer): string | undefined {
   const { message, isMissing } = own.obstacle!;
@@ -345,6 +322,6 @@ function describeProblem({ answers, prerequisite }: Entry, own: Answer): string 
     other.obstacle === undefined &&
     other.atMs >= own.sinceMs &&
     (prerequisite.kind === 'account' || !own.fingerprint || getInode(other) === getInode(own));
-  const isLost = !prerequisite.isUnproved && answers.values().some(hasIt);
+  const isLost = own.isKnownThere && answers.values().some(hasIt);
   return isLost ? `${message}, although another host has it` : undefined;
 }

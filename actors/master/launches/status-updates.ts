@@ -134,7 +134,8 @@ export class StatusUpdateHandler {
   }
 
   private apply(launch: Launch, received: StatusUpdate): void {
-    const update = this.deps.obstacles.onUpdate(launch, withShortMessage(received));
+    const update = withShortMessage(received);
+    this.deps.obstacles.onUpdate(launch, update);
     launch.updateNumber = update.number;
     const event = chooseEvent(launch, update);
     launch.agentIp ??= this.deps.agents.get(launch.agentId)?.info?.ip;

@@ -8,6 +8,7 @@
 
 import { toSuccessorPattern } from '#protocol/agents/agent-ids.ts';
 import type { AgentMessages } from '#protocol/agents/messages.ts';
+import type { Obstacle, Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { markerFilePattern } from '#protocol/tasks/spec/task-info.ts';
 import type {
@@ -30,7 +31,10 @@ export interface DirectoryProberDeps {
 }
 
 interface Probe {
-  readonly directory: Directory;
+  readonly directory: Directory | Prerequisite;
+  /** Whether this one reply decides the probe, which then waits for no slower agent. */
+  readonly isDecisive?: (obstacle: Obstacle | undefined) => boolean;
+  isDecided?: boolean | undefined;
   readonly marker?: string | undefined;
   readonly startedAtMs: number;
   readonly timeoutMs: number;
@@ -159,6 +163,21 @@ export class DirectoryProber implements DirectorySearch {
     });
   }
 
+  isMissingEverywhere(prerequisite: Prerequisite, done: (isMissing: boolean) => void): void {
+    // The host that is away may be the one that has it, whatever the others answer.
+    if (this.isAnyAway()) done(false);
+    else
+      this.startProbe({
+        directory: prerequisite,
+        timeoutMs: PROBE_TIMEOUT_MS,
+        queriesAll: true,
+        hasMatch: () => false,
+        isDecisive: (obstacle) => !obstacle?.isMissing || obstacle.kind !== prerequisite.kind,
+        done: ({ isDecided, pending }) =>
+          done(!isDecided && pending.size === 0 && this.deps.isSettled() && !this.isAnyAway()),
+      });
+  }
+
   onReply(reply: AgentMessages['directoryProbed']): void {
     const { agentId, requestId, fingerprint, error, obstacle } = reply;
     this.deps.obstacles.onReply(reply);
@@ -168,6 +187,7 @@ export class DirectoryProber implements DirectorySearch {
     if (probe === undefined || !probe.pending.delete(agentId)) return;
     if (fingerprint !== undefined) probe.fingerprints.set(agentId, fingerprint);
     probe.error ??= error;
+    probe.isDecided = probe.isDecisive?.(obstacle);
     if (obstacle && (obstacle.kind === 'account' || !obstacle.isMissing)) probe.isInDoubt = true;
     this.finishIfDone(requestId, probe);
   }
@@ -248,7 +268,7 @@ export class DirectoryProber implements DirectorySearch {
     const isComplete = probe.pending.size === 0 && (!probe.queriesAll || this.deps.isSettled());
     const isEnough =
       probe.hasMatch(probe.fingerprints) && (probe.pending.size === 0 || elapsedMs >= GRACE_MS);
-    if (!isComplete && !isEnough && elapsedMs < probe.timeoutMs) return;
+    if (!isComplete && !isEnough && !probe.isDecided && elapsedMs < probe.timeoutMs) return;
     this.probes.delete(id);
     probe.done(probe);
   }

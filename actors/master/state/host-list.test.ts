@@ -185,7 +185,7 @@ test('a drained host that returns with a new disk gets no task until it is undra
   expect(cluster.get(taskId).state).toBe('TASK_STAGING');
 });
 
-test('a directory that only a host that is down may have fails no task until that host leaves', () => {
+test('a directory that only a host that is down may have is accepted until that host leaves', () => {
   const { cluster, headAgent, cutPower, setRegistry } = createLab();
   cutPower();
   const obstacle = { kind: 'directory', path: '/data', message: 'gone', isMissing: true } as const;
@@ -198,7 +198,10 @@ test('a directory that only a host that is down may have fails no task until tha
   expect(cluster.ask('task.explain', { taskId }).summary).toContain('down (gpu)');
   setRegistry({ hosts: [head] });
   cluster.run(10_000);
-  expect(cluster.get(taskId).reason).toBe('REASON_LAUNCH_FAILED');
+  expect(cluster.refusal('task.submit', { name: 'new', command: 'true', cwd: '/data' }).code).toBe(
+    'NO_DIRECTORY',
+  );
+  expect(cluster.get(taskId).state).toBe('TASK_QUEUED');
 });
 
 test('a host that returns without its homes is named before a task needs them', () => {

@@ -284,10 +284,12 @@ export class FakeAgent {
         const fingerprint = this.directories.get(
           markerFile === undefined ? path : `${path}/${markerFile}`,
         );
+        const { obstacle } = this;
+        const isLacking = obstacle?.kind === message.kind && (obstacle?.path ?? path) === path;
         this.send({
           type: 'directoryProbed',
           requestId,
-          ...(this.obstacle?.kind === message.kind ? { obstacle: this.obstacle } : { fingerprint }),
+          ...(isLacking ? { obstacle } : { fingerprint }),
         });
         return;
       }

@@ -290,6 +290,7 @@ async function submitAndFollow(
   const submitted = await submitUnlessInterrupted(context, request).finally(
     submitEnvironment.cleanUp,
   );
+  if (submitted.warning) context.report(`mesozoo: warning: ${submitted.warning}`);
   const number = formatTaskNumber(submitted);
   // In an MPI gang, rank 0 has the output of all.
   const ranks = described.gang?.mpi ? 1 : (request.gang?.ranks ?? 1);

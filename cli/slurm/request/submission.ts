@@ -71,7 +71,8 @@ export async function submitJob(
       call.report(formatPlan(await requestTask(call, 'task.plan', complete), request));
       return undefined;
     }
-    const { taskId, number } = await submitTask(await call.connect(), complete);
+    const { taskId, number, warning } = await submitTask(await call.connect(), complete);
+    if (warning) call.report(`warning: ${warning}`);
     return await requestTask(call, 'task.get', { taskId }).catch((error) => {
       if (!(error instanceof MesozooError)) throw error;
       throw rewordError(error, `job ${number} was submitted, but cannot be read: ${error.message}`);

@@ -3,6 +3,7 @@
  * hangs delays no other, and it is not repeated until that process has ended.
  */
 
+import { constants } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { getSystemErrorName } from 'node:util';
 import type { ProbeRequest } from '#actors/ports/processes.ts';
@@ -84,6 +85,9 @@ export class Prober {
   toObstacle({ kind, path }: Prerequisite, line = ''): Obstacle {
     const failure = /^failed (\P{Cc}{1,160})/u.exec(line)?.[1];
     if (failure) return { kind, path, message: `the agent cannot run a probe: ${failure}` };
+    const key = /^unmounted (.{1,160})/.exec(line)?.[1];
+    if (key)
+      return { kind, path, message: `the automounter cannot mount ${key}`, isUnmounted: true };
     const [, verdict, errno] = /^(missing|broken) ([1-9]\d*)/.exec(line) ?? [];
     if (kind === 'sandbox' && verdict === 'missing') {
       const message = `other accounts cannot reach the sandboxes in ${this.sandboxes}: use a --data that all accounts may pass, not in /root`;
@@ -93,7 +97,7 @@ export class Prober {
     const subject = `a task's directory${point === undefined ? '' : ` in ${point}`}`;
     if (verdict === 'missing')
       return { kind, path, message: `${subject} is missing or not accessible`, isMissing: true };
-    const cause = verdict ? `fails with ${getSystemErrorName(-Number(errno))}` : 'does not answer';
+    const cause = verdict ? `fails with ${getErrorName(Number(errno))}` : 'does not answer';
     return { kind, path, message: `the file system of ${subject} ${cause}` };
   }
 
@@ -132,4 +136,9 @@ export class Prober {
     clearTimeout(this.markerTimers.get(markerFile));
     this.markerTimers.set(markerFile, setTimeout(remove, MARKER_TTL_MS).unref());
   }
+}
+
+/** Node calls the most common error of NFS "Unknown system error -116". */
+function getErrorName(errno: number): string {
+  return errno === constants.errno.ESTALE ? 'ESTALE' : getSystemErrorName(-errno);
 }

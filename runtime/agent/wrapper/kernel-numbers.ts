@@ -25,6 +25,7 @@ const NUMBERS = {
   sigprocmask: [14, 135, 174, 175],
   sigpending: [127, 136, 175, 176],
   times: [100, 153, 43, 43],
+  fstatfs: [138, 44, 100, 100],
   openat: [257, 56, 286, 288],
   statx: [332, 291, 383, 379],
   read: [0, 63, 3, 3],

@@ -250,9 +250,10 @@ export const masterMutants: readonly Mutant[] = [
     description: 'A task fails on a host that has lost its directory.',
     edits: [
       {
-        file: 'actors/master/launches/obstacles.ts',
-        find: 'if (!obstacle.isMissing || !entry.isMistake) return update;',
-        replace: '',
+        file: 'actors/master/launches/status-updates.ts',
+        find: 'this.deps.obstacles.onUpdate(launch, update);',
+        replace:
+          "if (update.obstacle) Object.assign(update, { state: 'TASK_FAILED', reason: 'REASON_LAUNCH_FAILED' });",
       },
     ],
   },
@@ -262,8 +263,8 @@ export const masterMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/master/launches/obstacles.ts',
-        find: 'if (lacking === undefined) return update;',
-        replace: 'if (launch) return update;',
+        find: 'if (lacking === undefined) return;',
+        replace: 'if (launch) return;',
       },
     ],
   },

@@ -54,6 +54,7 @@ export function createCronHandlers({
               sealRequest(deps, submission, onSealed, refuse);
             },
             refuse,
+            next.dependsOn.length > 0,
           );
         };
         prepareNext();

@@ -141,7 +141,7 @@ export function createTaskHandlers(
         // A request that will be refused must not probe a directory or store secrets first.
         admission.admit(isRepeat ? 'repeat' : 'submit', { request, owner }, caller);
         rejectIfOverloaded();
-        const sealAndSubmit = (found?: DirectoryResult) => {
+        const sealAndSubmit = (found?: DirectoryResult, warning?: string) => {
           requireDirectoryFound(request.cwd, found);
           const directory = {
             directoryAgents: found?.agents,
@@ -156,7 +156,10 @@ export function createTaskHandlers(
           const onSealed = (sealed: SealedRequest) =>
             leases.refresh(
               [sealed],
-              () => respond(submit('submit', { ...sealed, owner, trace, ...directory }, caller)),
+              () => {
+                const reply = submit('submit', { ...sealed, owner, trace, ...directory }, caller);
+                respond(warning === undefined ? reply : { ...reply, warning });
+              },
               refuse,
             );
           sealRequest(deps, { request, owner }, onSealed, refuse);

@@ -5,21 +5,33 @@ import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import { encodeAccount, parseRequestedAccount } from '#protocol/auth/accounts.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
+import { isWithin, listMounts } from '#protocol/services/spec/mounts.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 
 export function listPrerequisites(host: LaunchHost, task: Task): Prerequisite[] {
-  const { cwd, user, image, sandbox, volumes, output, container } = task.request;
   const { directoryAgents, payload, owner } = getSubmittedTask(task);
+  const submission = { request: task.request, owner, payload };
+  return listRequestPrerequisites(host, submission, directoryAgents !== undefined);
+}
+
+/** `hasMarker` says that the working directory is the submitter's own, and not merely a path. */
+export function listRequestPrerequisites(
+  host: LaunchHost,
+  { request, owner, payload }: Pick<Task, 'request' | 'owner' | 'payload'>,
+  hasMarker: boolean,
+): Prerequisite[] {
+  const { cwd, user, image, sandbox, volumes, output, container } = request;
   const own = host.getAccount(owner);
   // A probe must not act as an account that the owner may not use.
   const account = owner === LOCAL_USER ? parseRequestedAccount(user, owner, own) : (own ?? user);
   const encoded = encodeAccount(account);
   const all: Prerequisite[] = [];
-  if (account !== undefined) all.push({ kind: 'account', ...encoded, isUnproved: account !== own });
-  const isUnproved = directoryAgents === undefined;
-  // A container's directory may exist only inside one of its mounts.
-  const kind = isUnproved && (sandbox || image !== undefined) ? 'fileSystem' : 'directory';
-  if (cwd !== undefined) all.push({ kind, ...encoded, path: cwd, isUnproved });
+  if (account !== undefined) all.push({ kind: 'account', ...encoded, isWritten: account !== own });
+  // A container's directory may exist only inside one of its mounts. The host's path of that name
+  // must then not be probed: below an automounter, it would look like a mount that fails.
+  const kind = !hasMarker && (sandbox || image !== undefined) ? 'fileSystem' : 'directory';
+  if (cwd !== undefined && (kind === 'directory' || !isInOwnMount(request, cwd)))
+    all.push({ kind, ...encoded, path: cwd, isWritten: !hasMarker });
   const others = [output?.stdout, output?.stderr]
     .map((pattern) => getFixedDirectory(pattern, cwd))
     .concat(container?.mounts?.map(({ source }) => source) ?? []);
@@ -30,6 +42,13 @@ export function listPrerequisites(host: LaunchHost, task: Task): Prerequisite[] 
   if (image !== undefined) all.push({ kind: 'engine' });
   else if (account !== undefined && usesSandboxPath) all.push({ kind: 'sandbox', ...encoded });
   return all;
+}
+
+function isInOwnMount(request: Task['request'], cwd: string): boolean {
+  return (
+    listMounts(request).some(({ source, target }) => source !== target && isWithin(cwd, target)) ||
+    (request.volumes ?? []).some(({ name, path = name }) => isWithin(cwd, path))
+  );
 }
 
 /** Returns the directory of a file name, up to its first placeholder. */

@@ -3,6 +3,10 @@
  * file there, and agents probe for it before the task is accepted. The result is stored in the
  * task's znode, so it survives a failover. Agents that join later are compared with the agents
  * known to have the directory.
+ *
+ * A directory or account that the request merely names (a *written* one) is proved here too, so that
+ * a typing error is refused. Nothing of that is stored: the task may go to any agent, and waits if
+ * all of them lack it later.
  */
 
 import type {
@@ -10,16 +14,20 @@ import type {
   DirectoryResult,
   DirectorySearch,
 } from '#actors/client/system/bundled-framework.ts';
+import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { CommitSlicer, WeightedSteps } from '#actors/core/commit-slicer.ts';
 import type { Clock } from '#actors/ports/actor.ts';
+import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
+import { listRequestPrerequisites } from '../lifecycle/prerequisites.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 
 export interface DirectoriesDeps {
   readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly search: DirectorySearch;
+  readonly launches: LaunchHost;
   /**
    * Returns the account under which agents probe an owner's directory; undefined means the agent's
    * own account.
@@ -31,10 +39,18 @@ export interface DirectoriesDeps {
 
 /** How long a probe result is cached. Many tasks may be submitted with the same marker file. */
 const CACHE_TTL_MS = 60_000;
+/**
+ * For this long, a written prerequisite that some host may have is not probed again. It is short,
+ * because a task that is accepted for a directory that was deleted meanwhile waits.
+ */
+const WRITTEN_TTL_MS = 2_000;
 /** The interval between probes of newly joined agents. */
 const PROBE_INTERVAL_MS = 5_000;
 /** The number of directories probed per interval; the others get their turn later. */
 const DIRECTORIES_PER_PROBE = 16;
+
+type Submitted = Pick<Task, 'request' | 'owner'>;
+type Answered = (isMissing: boolean) => void;
 
 interface CachedProbe {
   readonly result: DirectoryResult;
@@ -45,6 +61,10 @@ export class TaskDirectories {
   private readonly deps: DirectoriesDeps;
   private readonly known = new Map<string, CachedProbe>();
   private readonly probes = new Map<string, DirectoryFound[]>();
+  /** The written prerequisites that were recently accepted. */
+  private readonly accepted = new Set<string>();
+  /** For each running probe of a written prerequisite, the submissions that have come since. */
+  private readonly latecomers = new Map<string, Answered[]>();
   /**
    * The tasks whose marker file no agent has seen, for example because their host was down. We
    * probe for them even while they are blocked or held, because the file may be gone by the time
@@ -60,13 +80,67 @@ export class TaskDirectories {
   }
 
   /**
-   * Calls `found` without a result if any agent will do.
-   * If `found` runs asynchronously, an error that it throws is passed to `refuse`.
+   * Calls `found` without a result if any agent will do. Calls `refuse` with an error that `found`
+   * throws, or if every host lacks the written directory or account. A task that `startsLater` gets
+   * only a warning for that, because its predecessor or its user may still create the directory.
    */
   findAgents(
-    { request: { cwd, cwdMarker }, owner }: Pick<Task, 'request' | 'owner'>,
-    found: (result?: DirectoryResult) => void,
+    submission: Submitted,
+    found: (result?: DirectoryResult, warning?: string) => void,
     refuse: (error: MesozooError) => void,
+    startsLater = isDeferred(submission.request),
+  ): void {
+    const hasMarker = submission.request.cwdMarker !== undefined;
+    const written = listRequestPrerequisites(this.deps.launches, submission, hasMarker).filter(
+      ({ kind, isWritten }) => isWritten && kind !== 'fileSystem',
+    );
+    this.findMissing(written, (missing) => {
+      if (missing && !startsLater) return refuse(missing);
+      this.findMarker(submission, (result) => {
+        try {
+          found(result, missing && `${missing.message}; the task will wait for it`);
+        } catch (error) {
+          if (!(error instanceof MesozooError)) throw error;
+          refuse(error);
+        }
+      });
+    });
+  }
+
+  private findMissing(written: Prerequisite[], done: (error?: MesozooError) => void): void {
+    const first = written.find((one) => !this.accepted.has(JSON.stringify(one)));
+    if (first === undefined) {
+      done();
+      return;
+    }
+    const key = JSON.stringify(first);
+    const answered: Answered = (isMissing) =>
+      isMissing
+        ? done(toMissingError(first))
+        : this.findMissing(written.slice(written.indexOf(first) + 1), done);
+    if (this.latecomers.has(key)) this.latecomers.get(key)!.push(answered);
+    else this.probeWritten(key, first, [answered]);
+  }
+
+  private probeWritten(key: string, prerequisite: Prerequisite, waiting: Answered[]): void {
+    const late: Answered[] = [];
+    this.latecomers.set(key, late);
+    this.deps.search.isMissingEverywhere(prerequisite, (isMissing) => {
+      this.latecomers.delete(key);
+      if (!isMissing) {
+        this.accepted.add(key);
+        this.deps.clock.after(WRITTEN_TTL_MS, () => this.accepted.delete(key));
+      }
+      // The user may have created the directory after this probe began, and then submitted again.
+      // Only a probe that began after a submission may refuse it.
+      else if (late.length > 0) this.probeWritten(key, prerequisite, late.splice(0));
+      for (const each of [...waiting, ...late]) each(isMissing);
+    });
+  }
+
+  private findMarker(
+    { request: { cwd, cwdMarker }, owner }: Submitted,
+    found: (result?: DirectoryResult) => void,
   ): void {
     if (cwd === undefined || cwdMarker === undefined) {
       found();
@@ -80,20 +154,12 @@ export class TaskDirectories {
       found(before.result);
       return;
     }
-    const notify: DirectoryFound = (result) => {
-      try {
-        found(result);
-      } catch (error) {
-        if (!(error instanceof MesozooError)) throw error;
-        refuse(error);
-      }
-    };
     const waiting = this.probes.get(key);
     if (waiting !== undefined) {
-      waiting.push(notify);
+      waiting.push(found);
       return;
     }
-    const all = [notify];
+    const all = [found];
     this.probes.set(key, all);
     const directory = { path: cwd, account: this.deps.getAccount(owner) };
     this.deps.search.find(directory, cwdMarker, (result) => {
@@ -167,6 +233,22 @@ export class TaskDirectories {
 
 function* concat(...lists: Iterable<Task>[]): Iterable<Task> {
   for (const list of lists) yield* list;
+}
+
+function isDeferred({ held, beginAtMs, dependsOn, singleton }: Task['request']): boolean {
+  return Boolean(held || beginAtMs || singleton || dependsOn.length);
+}
+
+function toMissingError({ kind, account, path }: Prerequisite): MesozooError {
+  return kind === 'account'
+    ? new MesozooError(
+        'BAD_REQUEST',
+        `no host has the account ${account}: create it, or correct the name`,
+      )
+    : new MesozooError(
+        'NO_DIRECTORY',
+        `the directory ${path} is missing or not accessible on every host: create it, or correct the path`,
+      );
 }
 
 /** Throws NO_DIRECTORY if every host has answered that it lacks the directory. */
