@@ -228,6 +228,7 @@ const table = {
   guest: {
     suites: ['tests/guest/'],
     packages: {
+      ...compiler,
       mmdebstrap: 'mmdebstrap',
       e2fsprogs: 'mke2fs',
       iproute2: 'ip',
