@@ -7,6 +7,8 @@ packages=systemd-sysv,udev,dbus,dbus-user-session,libpam-systemd,polkitd,openssh
 packages+=,procps,iproute2,curl,libstdc++6,libatomic1
 # For examples/stack/.
 packages+=,postgresql-15,redis-server,python3
+# For nfs.guest.test.ts.
+packages+=,kmod,nfs-kernel-server,autofs
 mmdebstrap --quiet --variant=minbase --include="$packages" --dpkgopt=force-unsafe-io \
   --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
   bookworm root
@@ -26,6 +28,8 @@ chroot root systemctl --quiet enable systemd-networkd
 chroot root systemctl --quiet mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer \
   e2scrub_all.timer e2scrub_reap.service fstrim.timer getty.target \
   postgresql.service postgresql@.service redis-server.service
+chroot root systemctl --quiet disable nfs-server.service nfs-client.target nfs-blkmap.service \
+  rpcbind.service rpcbind.socket autofs.service
 rm -f root/etc/update-motd.d/*
 
 # The second disk holds the checkout, Node and npm.
