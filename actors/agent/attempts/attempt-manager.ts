@@ -34,6 +34,7 @@ import {
   type Attempt,
   getAllocation,
   getKillGraceMs,
+  isBatch,
   isLive,
   isRevocable,
 } from '../model/attempt.ts';
@@ -192,17 +193,19 @@ export class AttemptManager implements AttemptLookup {
     const mustWait = parsed.series !== undefined;
     const rejection = this.checkLaunch(decorated, mustWait) ?? this.hooks.checkLaunch(message);
     if (!rejection && !revocable && this.revocable.makeRoomFor(message, decorated)) return;
-    const task = rejection ?? this.deps.assignResources(decorated, message);
+    // Recovery compares the boot id, to learn whether this attempt can have run unrecorded.
+    const boot = (mustWait || isBatch({ task: decorated })) && {
+      bootId: this.deps.uptime?.().bootId,
+    };
+    const task = rejection ?? this.deps.assignResources({ ...decorated, ...boot }, message);
     if ('state' in task) {
       this.launchesRejected += 1;
       this.reject(attemptId, task);
       return;
     }
     if (mustWait) {
-      // Recovery compares the boot id, to learn whether this attempt can have run unrecorded.
-      const waiting = { ...task, bootId: this.deps.uptime?.().bootId };
-      const attempt = this.admit(attemptId, waiting);
-      this.deps.journal.add({ kind: 'launch', task: waiting }, () => this.series.enqueue(attempt));
+      const attempt = this.admit(attemptId, task);
+      this.deps.journal.add({ kind: 'launch', task }, () => this.series.enqueue(attempt));
       return;
     }
     const attempt = this.admit(attemptId, task);

@@ -3,7 +3,7 @@ import type { Obstacle } from '#protocol/agents/prerequisites.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import { NOT_EXECUTED, type Processes } from '../../ports/processes.ts';
 import { OUTPUT_NOT_OPENED } from '../launch/prelude.ts';
-import { type Attempt, getInstance } from '../model/attempt.ts';
+import { type Attempt, isBatch } from '../model/attempt.ts';
 import type { Status } from '../model/status.ts';
 import { probePrerequisites } from './preparation.ts';
 
@@ -35,7 +35,7 @@ export function checkHostAfterFailure(
 ): void {
   const task = attempt.task!;
   // Frameworks and services have their own rules for a restart.
-  const mayBeRequeued = task.prerequisites !== undefined && getInstance(attempt) === undefined;
+  const mayBeRequeued = isBatch(attempt);
   const status = mayBeRequeued ? withNotExecuted(deps, attempt, ended) : ended;
   const report = (fault?: string) => {
     if (fault === undefined) return done(status);

@@ -7,12 +7,12 @@ import type { AttemptReport } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { type CheckpointedAttempt, hasEnded, pickStopping } from '../checkpoint/records.ts';
 import { type Attempt, enterWait, isRevocable } from '../model/attempt.ts';
-import { lostBeforeReport } from '../model/launch-rejections.ts';
+import { lostAtStart, lostBeforeReport } from '../model/launch-rejections.ts';
 import type { Status } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
 import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
 import type { AttemptRunner } from './attempt-runner.ts';
-import { lostInSeries, returnedFromSeries, type SeriesManager } from './series-manager.ts';
+import { returnedFromSeries, type SeriesManager } from './series-manager.ts';
 
 export interface RecoveryDeps {
   readonly updates: StatusUpdateManager;
@@ -82,8 +82,12 @@ function recoverLive(
     // It was waiting in a series, and goes back to the master. Starts in a series are checkpointed
     // late. Within the same boot `findStarted` would have found one, so the attempt never ran. A
     // reboot may have lost that evidence, and we must report that it may have run.
-    const verdict = task.bootId === deps.bootId ? returnedFromSeries : lostInSeries;
+    const verdict = task.bootId === deps.bootId ? returnedFromSeries : lostAtStart;
     deps.runner.stop(attempt, 'failed', 0, verdict);
+  } else if (stopping === undefined && task.bootId !== undefined && task.bootId !== deps.bootId) {
+    // The host went down, and the record of the start may not have reached its disk. If we launched
+    // the attempt again, a task that crashes its host at once would do so for ever, uncounted.
+    deps.runner.stop(attempt, 'failed', 0, { ...lostAtStart, hostCrashed: true });
   } else if (stopping === undefined) {
     // The master may have given the attempt up while we were away, and launched its task elsewhere.
     // It says so when we register.

@@ -18,13 +18,6 @@ export const returnedFromSeries: Verdict = insufficientResources(
   'it was sent to the agent in advance, and the tasks before it took longer than expected',
 );
 
-/** The start of an attempt in a series is checkpointed with a delay. */
-export const lostInSeries: Verdict = {
-  state: 'TASK_LOST',
-  reason: 'REASON_AGENT_RESTARTED',
-  message: 'The host was rebooted when the task was about to start, or had just started',
-};
-
 export interface SeriesManagerDeps {
   readonly clock: Clock;
   getAttempt(attemptId: AttemptId): Attempt | undefined;

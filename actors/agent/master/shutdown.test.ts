@@ -224,3 +224,21 @@ it('the time for which the host was without power is not run time', () => {
   expect(last()!.atMs - startedAtMs).toBeGreaterThan(7000);
   expect(last()!.atMs - startedAtMs).toBeLessThanOrEqual(9100);
 });
+
+it.each([
+  ['second', 1, { state: 'TASK_LOST', hostCrashed: true }],
+  ['first', 2, { state: 'TASK_RUNNING' }],
+])('a batch attempt whose start has left no record, in the %s boot', (bootId, launches, update) => {
+  const host = { bootId: 'first' };
+  const uptime = () => ({ ...host, ms: world.clock.monotonicMs() });
+  const world: AgentWorld = AgentWorld.registered({ uptime });
+  const launch = vi.spyOn(world.processes, 'launch').mockImplementationOnce(() => undefined);
+  world.sendFromMaster({ ...launchMessage('a.1'), prerequisites: [] });
+  world.run(100);
+  host.bootId = bootId;
+  world.restart();
+  world.run(2_000);
+  expect(launch).toHaveBeenCalledTimes(launches);
+  const reported = world.messages('register').at(-1)!.attempts[0]!.unacknowledged;
+  expect([...reported, ...world.updates('a.1')].at(-1)).toMatchObject(update);
+});

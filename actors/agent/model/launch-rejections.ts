@@ -1,10 +1,10 @@
-/** The terminal statuses of attempts that never ran. */
+/** The terminal statuses of attempts that have no recorded start. */
 import type { Obstacle } from '#protocol/agents/prerequisites.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { type Resources, scalarNames } from '#protocol/resources/resources.ts';
 import type { LaunchFailure } from '../../ports/processes.ts';
 import type { Attempt } from './attempt.ts';
-import type { Status } from './status.ts';
+import type { Status, Verdict } from './status.ts';
 
 const REASON_MESSAGE_MAX = 1024;
 
@@ -114,6 +114,13 @@ export function getNeverStartedStatus({ stopping }: Pick<Attempt, 'stopping'>): 
   if (stopping?.verdict !== undefined) return stopping.verdict;
   return stopping?.cause === 'agentShutdown' ? rejectedAtShutdown : killedDuringLaunch;
 }
+
+/** A start is checkpointed after it has happened, so this attempt may have run after all. */
+export const lostAtStart: Verdict = {
+  state: 'TASK_LOST',
+  reason: 'REASON_AGENT_RESTARTED',
+  message: 'The host was rebooted when the task was about to start, or had just started',
+};
 
 export function formatResources(resources: Resources): string {
   const scalars = scalarNames.map((name) => `${name} ${resources[name]}`);

@@ -10,7 +10,10 @@ export type Status = Omit<StatusUpdate, 'attemptId' | 'number' | 'atMs'> & {
 export type StopCause = 'requested' | 'agentShutdown' | 'timedOut' | 'failed' | 'abandoned';
 
 /** The terminal status of an attempt that the agent stops, however its command then exits. */
-export type Verdict = Pick<StatusUpdate, 'state' | 'reason' | 'message' | 'revocation'>;
+export type Verdict = Pick<
+  StatusUpdate,
+  'state' | 'reason' | 'message' | 'revocation' | 'hostCrashed'
+>;
 
 export interface Stopping {
   readonly cause: StopCause;

@@ -31,7 +31,7 @@ export interface AssignedTask {
   readonly program?: ExecutorProgram;
   /** The full TaskInfo for the task's custom executor; `info` then has only what the agent needs. */
   readonly forExecutor?: TaskInfo;
-  /** For an attempt in a series: the host's boot id when the launch arrived. */
+  /** For a batch attempt, or one in a series: the host's boot id when the launch arrived. */
   readonly bootId?: string | undefined;
   /** Chosen by the agent. Undefined on a host without GPUs. */
   readonly gpus?: AssignedGpus;
