@@ -14,7 +14,7 @@ import {
   type IsAllocatable,
 } from '../scheduling/placement/min-allocatable.ts';
 
-type AgentDescription = Pick<OpenAgent, 'hostname' | 'attributes'>;
+type AgentDescription = Pick<OpenAgent, 'machineName' | 'attributes'>;
 type Test = (agent: AgentDescription) => boolean;
 
 export class OfferConstraintMatcher {
@@ -56,7 +56,8 @@ function memoize(test: Test): Test {
 function compileConstraint({ selector, predicate }: AttributeConstraint): Test {
   const holds = compilePredicate(predicate);
   const { pseudoattribute_type: pseudo, attribute_name: name = pseudo!.toLowerCase() } = selector;
-  if (pseudo === 'HOSTNAME') return ({ hostname }) => holds(hostname);
+  // A framework knows an agent by the hostname in its offers, which is the machine's.
+  if (pseudo === 'HOSTNAME') return ({ machineName }) => holds(machineName);
   return ({ attributes }) => holds(Object.hasOwn(attributes, name) ? attributes[name] : undefined);
 }
 

@@ -153,11 +153,12 @@ export class AgentRegistry {
   /** Opens the agent for allocation, unless it is stopping, drained, unhealthy or incompatible. */
   open({ id, chart, info, externallyUsed, fault }: Agent): void {
     if (chart.state !== 'active' || info === undefined || !this.isCompatible(info)) return;
-    const { hostname, alias, attributes, account } = info;
+    const { hostname, machineName, alias, attributes, account } = info;
     const total = subtractExternalUse(info, externallyUsed);
     const agent: OpenAgent = {
       agentId: id,
       hostname,
+      machineName,
       alias,
       attributes,
       total,

@@ -4,6 +4,7 @@ import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { assessHealth, findUpgradeObstacle } from '#protocol/cluster/health.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
 const address = '10.0.0.1';
@@ -280,4 +281,23 @@ test('a machine with the name of another host gets its jobs only once that has l
   expect(cluster.get(taskId).state).toBe('TASK_QUEUED');
   setRegistry({ hosts: [head, reinstalled] });
   expect(cluster.get(taskId).attempt).toMatchObject({ hostname: 'gpu-2' });
+});
+
+test("a framework's offer constraint matches the hostname that its offers have", () => {
+  const { cluster, agent } = createLab();
+  const framework = new TestFramework(cluster.world, 'f1', { id: { value: 'fw' }, roles: ['db'] });
+  cluster.run(1_000);
+  const predicate = { text_equals: { value: agent.hostname } };
+  const attribute_constraints = [{ selector: { pseudoattribute_type: 'HOSTNAME' }, predicate }];
+  const offer_constraints = { role_constraints: { db: { groups: [{ attribute_constraints }] } } };
+  const framework_info = { user: 'nobody', name: 'test', id: { value: 'fw' }, roles: ['db'] };
+  framework.link.call({
+    type: 'UPDATE_FRAMEWORK',
+    update_framework: { framework_info, offer_constraints },
+  } as never);
+  cluster.run(100);
+  for (const offer of framework.take()) framework.scheduler.decline([offer], { refuse_seconds: 0 });
+  framework.scheduler.revive();
+  cluster.run(2_000);
+  expect(framework.offers.map(({ hostname }) => hostname)).toEqual([agent.hostname]);
 });

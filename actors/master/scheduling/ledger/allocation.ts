@@ -30,7 +30,8 @@ export const attemptsPerAgentMax = Math.floor(limits.attemptsPerAgent * 0.75);
 export interface OpenAgent {
   readonly agentId: AgentId;
   readonly hostname: string;
-  /** See `HostNames`. */
+  /** For these two, see `HostNames`. */
+  readonly machineName?: string;
   readonly alias?: string | undefined;
   readonly attributes: Readonly<Record<string, string>>;
   readonly total: Resources;
