@@ -101,3 +101,23 @@ test('a burst of submissions shares one probe, which waits for no silent host', 
   for (const agent of agents) Object.assign(agent, { silent: false, obstacle: missing });
   expect(cluster.refusal('task.submit', request).code).toBe('NO_DIRECTORY');
 });
+
+test('a directory that all hosts have costs a large cluster no more probes than a small one', () => {
+  const { cluster, sent } = createWorld(...Array.from({ length: 40 }, () => undefined));
+  cluster.submit({ ...request, held: true });
+  cluster.run(100);
+  expect(sent.probes).toBe(16);
+});
+
+test('a task finds the one host of many that has its directory, without trying each', () => {
+  const { cluster, agents } = createWorld(...Array.from({ length: 40 }, () => missing));
+  expect(cluster.refusal('task.submit', request).code).toBe('NO_DIRECTORY');
+  agents[29]!.obstacle = undefined;
+  const rejection = { reason: 'REASON_INSUFFICIENT_RESOURCES', obstacle: missing } as const;
+  for (const agent of agents)
+    agent.onLaunch = ({ attemptId }) =>
+      agent.obstacle ? agent.status(attemptId, 'TASK_LOST', rejection) : agent.run(attemptId);
+  const taskId = cluster.submit(request);
+  cluster.run(3_000);
+  expect(cluster.get(taskId)).toMatchObject({ state: 'TASK_RUNNING', attempts: 2 });
+});

@@ -54,7 +54,7 @@ interface Answer {
   readonly obstacle: Obstacle | undefined;
   /** When the agent began to lack the prerequisite. */
   readonly sinceMs: number;
-  /** The agent has had the prerequisite, or was given a task that needs it. */
+  /** The agent has had the prerequisite, or was or may be given a task that needs it. */
   readonly isExpected: boolean;
   /** The agent has had it, or the task that it rejected did not merely name it. */
   readonly isKnownThere: boolean;
@@ -72,6 +72,8 @@ interface Entry {
   readonly prerequisite: Prerequisite;
   readonly answers: Map<AgentId, Answer>;
   usedAtMs: number;
+  /** An agent has rejected a task that names it, and that task may go to any other agent next. */
+  isSought?: boolean;
 }
 
 export class ObstacleTracker implements LaunchObstacles {
@@ -195,7 +197,14 @@ export class ObstacleTracker implements LaunchObstacles {
       .find(({ kind, path }) => kind === obstacle.kind && path === obstacle.path);
     // The launch names no such prerequisite. Those of external frameworks name none at all.
     if (lacking === undefined) return;
-    this.record(this.use(lacking), launch.agentId, { obstacle, needed: lacking });
+    const entry = this.use(lacking);
+    this.record(entry, launch.agentId, { obstacle, needed: lacking });
+    // Few hosts may have a written directory. If the task tried one after the other, its delay would
+    // grow with each rejection, and it would be held at the limit. So we ask all agents, once.
+    if (!lacking.isWritten || !obstacle.isMissing || entry.isSought) return;
+    entry.isSought = true;
+    const id = this.createProbe(lacking, entry);
+    for (const agentId of this.listActive()) this.query(id, agentId);
   }
 
   tick(): void {
@@ -261,7 +270,7 @@ export class ObstacleTracker implements LaunchObstacles {
         isUnmounted: obstacle.isUnmounted,
       },
       sinceMs: before?.obstacle ? before.sinceMs : clock.monotonicMs(),
-      isExpected: before?.isExpected || askedAtMs === undefined || obstacle === undefined,
+      isExpected: before?.isExpected || entry.isSought || askedAtMs === undefined || !obstacle,
       isKnownThere: before?.isKnownThere || (needed ? !needed.isWritten : obstacle === undefined),
       fingerprint: fingerprint ?? before?.fingerprint,
       failedAtMs: obstacle && !obstacle.isMissing ? clock.wallMs() : before?.failedAtMs,
@@ -309,8 +318,9 @@ function toKey({ kind, account, isUid, path }: Prerequisite): string {
 }
 
 /**
- * No task goes to an agent that has never had its directory, so that needs no further probe. The
- * same holds for its automounter, which is also asked for homes that are local to another host.
+ * No task goes to an agent that has never had its submitter's directory, so that needs no further
+ * probe. The same holds for its automounter, which is also asked for homes that are local to another
+ * host.
  */
 function isBlocking(answer: Answer | undefined): boolean {
   if (answer?.obstacle === undefined) return false;

@@ -65,6 +65,11 @@ const PROBE_TIMEOUT_MS = 4_000;
 /** The number of known agents whose fingerprints `findMore` compares with. */
 const REFERENCE_AGENTS = 3;
 /**
+ * Each job of a sweep may name its own directory, which usually all hosts have. So we ask this many
+ * agents first, and all only if these miss it.
+ */
+const SAMPLED_AGENTS = 16;
+/**
  * Users submit repeatedly from one directory. While a result is cached, probing one of its agents
  * confirms all of them.
  */
@@ -164,18 +169,27 @@ export class DirectoryProber implements DirectorySearch {
   }
 
   isMissingEverywhere(prerequisite: Prerequisite, done: (isMissing: boolean) => void): void {
+    const { agents, isSettled } = this.deps;
+    const probe: Pick<Probe, 'directory' | 'hasMatch' | 'isDecisive'> = {
+      directory: prerequisite,
+      hasMatch: () => false,
+      isDecisive: (obstacle) => !obstacle?.isMissing || obstacle.kind !== prerequisite.kind,
+    };
+    const conclude = ({ isDecided, pending }: Probe) =>
+      done(!isDecided && pending.size === 0 && isSettled() && !this.isAnyAway());
+    const askAll = () =>
+      this.startProbe({ ...probe, timeoutMs: PROBE_TIMEOUT_MS, queriesAll: true, done: conclude });
     // The host that is away may be the one that has it, whatever the others answer.
     if (this.isAnyAway()) done(false);
-    else
-      this.startProbe({
-        directory: prerequisite,
-        timeoutMs: PROBE_TIMEOUT_MS,
-        queriesAll: true,
-        hasMatch: () => false,
-        isDecisive: (obstacle) => !obstacle?.isMissing || obstacle.kind !== prerequisite.kind,
-        done: ({ isDecided, pending }) =>
-          done(!isDecided && pending.size === 0 && this.deps.isSettled() && !this.isAnyAway()),
-      });
+    else if (agents.size <= SAMPLED_AGENTS) askAll();
+    else {
+      const sample = Array.from(Iterator.from(agents.all()).take(SAMPLED_AGENTS), ({ id }) => id);
+      const onSampled = ({ isDecided }: Probe) => (isDecided ? done(false) : askAll());
+      this.startProbe(
+        { ...probe, timeoutMs: GRACE_MS, queriesAll: false, done: onSampled },
+        sample,
+      );
+    }
   }
 
   onReply(reply: AgentMessages['directoryProbed']): void {
