@@ -45,6 +45,21 @@ const cpusByRole = (resources: readonly MesosResource[]) =>
     .map((one) => [one.reservations?.[0]?.role, fromMesos([one]).cpus]);
 
 describe('what a framework has reserved', () => {
+  test('is no place for the second try of a task, which would wait for it in vain', () => {
+    const { cluster, master, framework, accept } = started();
+    accept(reserve);
+    framework.scheduler.suppress();
+    cluster.run(500);
+    while (framework.offers.length > 0) framework.scheduler.decline(framework.take());
+    const other = cluster.agent('a2', master);
+    other.onLaunch = ({ attemptId }) =>
+      other.status(attemptId, 'TASK_FAILED', { reason: 'REASON_LAUNCH_FAILED' });
+    cluster.run(500);
+    const id = cluster.submit({ name: 'large', resources: { cpus: 3 } });
+    cluster.run(1_000);
+    expect(cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', attempts: 1 });
+  });
+
   test('is offered only to its role, with its labels, until it is unreserved', () => {
     const { cluster, offered, accept, framework } = started();
     expect(accept(reserve)).toMatchObject({ ok: true });

@@ -21,6 +21,9 @@ export interface HostFailureTrackerDeps {
   readonly maintenance: MaintenanceStore;
 }
 
+/** A removed agent's failure may still excuse another's, so we keep this many beyond the agents. */
+const REMOVED_AGENTS_MAX = 10_000;
+
 export class HostFailureTracker {
   private readonly deps: HostFailureTrackerDeps;
   /** The wall time at which each agent was last found silent. It outlasts the agent's removal. */
@@ -46,7 +49,13 @@ export class HostFailureTracker {
   }
 
   onContactLost({ id, chart }: Agent): void {
-    if (!chart.context.isStopping) this.failedAtMs.set(id, this.deps.clock.wallMs());
+    const { failedAtMs, deps } = this;
+    if (chart.context.isStopping) return;
+    // The map is in the order of the failures, so that the oldest is dropped.
+    failedAtMs.delete(id);
+    failedAtMs.set(id, deps.clock.wallMs());
+    if (failedAtMs.size > deps.agents.size + REMOVED_AGENTS_MAX)
+      failedAtMs.delete(failedAtMs.keys().next().value!);
   }
 
   /** Returns undefined unless the launch has just been lost, and nobody had announced that. */

@@ -46,12 +46,14 @@ function giveUp(request: object = {}, agentCount = 1) {
 
 type World = ReturnType<typeof giveUp>;
 const ask = (endpoint: string, fields = {}) => {
-  return ({ cluster, taskId }: World) => cluster.ask(endpoint, { taskId, ...fields });
+  return ({ cluster, taskId }: World) =>
+    expect(cluster.ask(endpoint, { taskId, ...fields }).error).toBeUndefined();
 };
 
 test.each<[string, object, (world: World) => unknown]>([
   ['is queued', {}, () => undefined],
   ['is held', {}, ask('task.hold')],
+  ['is postponed', {}, ask('task.change', { changes: { beginAtMs: 4e12 } })],
   ['waits for a retry', { requeue: false, retry: { attempts: 2, delaySeconds: 99 } }, () => 0],
   ['has lost its agent for long', {}, ({ cluster }) => cluster.run(60_000)],
   ['has a new leader', {}, ({ cluster, master }) => cluster.failOver(master)],
@@ -71,10 +73,16 @@ test.each<[string, object, (world: World) => unknown]>([
   expect(agent.started).toEqual([cluster.attempt(taskId), cluster.attempt(dependent)]);
 });
 
-test('late successes end the elements of an array', () => {
-  const { agent, getState, returnWithSuccess } = giveUp({ array: { indices: '1-3' } });
-  returnWithSuccess();
-  expect([getState(), agent.started.length]).toEqual(['TASK_FINISHED', 3]);
+test.each<[string, (world: World) => unknown]>([
+  ['queued', () => undefined],
+  ['held', ask('task.hold')],
+  ['postponed', ask('task.change', { changes: { beginAtMs: 4e12 } })],
+  ['parked by a new leader', ({ cluster, master }) => cluster.failOver(master)],
+])('late successes end the elements of an array that are %s', (_what, meanwhile) => {
+  const world = giveUp({ array: { indices: '1-3' } });
+  meanwhile(world);
+  world.returnWithSuccess();
+  expect([world.getState(), world.agent.started.length]).toEqual(['TASK_FINISHED', 3]);
 });
 
 test('a gang has succeeded when all its ranks have', () => {
@@ -107,8 +115,13 @@ test.each([
     cluster.run(2_000);
     expect(cluster.get(taskId)).toMatchObject({
       state: 'TASK_FINISHED',
-      attempt: { attemptId: cluster.attempt(taskId), agentId: 'a1', exitCode: 0 },
-      earlierAttempts: [{ attemptId: later }],
+      attempt: {
+        attemptId: cluster.attempt(taskId),
+        agentId: 'a1',
+        exitCode: 0,
+        requeue: { attempt: 2, reason: 'REASON_AGENT_REMOVED' },
+      },
+      earlierAttempts: [{ attemptId: later, requeue: { attempt: 1, reason } }],
     });
     expect(cluster.ask('task.output', { taskId }).error).toBeUndefined();
   },
@@ -190,4 +203,31 @@ test('a failure counts if the earlier attempt was killed before the launch', () 
   agent.status(agent.started[1]!, 'TASK_FAILED', failure);
   cluster.run(1_000);
   expect(getState()).toBe('TASK_FAILED');
+});
+
+test("a task returns to its earlier attempt's host, although its owner's tasks avoid that", () => {
+  const cluster = new SmallCluster();
+  const master = cluster.master('m1');
+  cluster.lead(master);
+  const first = cluster.agent('a1', master);
+  cluster.run(600);
+  const taskId = cluster.submit({ name: 'job', unreachableSeconds: 1 });
+  const other = cluster.agent('b1', master, { cpus: 16 });
+  cluster.run(600);
+  first.run(first.started[0]!);
+  const fail = (agent: FakeAgent, attemptId: AttemptId) => {
+    agent.run(attemptId);
+    agent.status(attemptId, 'TASK_FAILED', failure);
+  };
+  first.onLaunch = ({ attemptId }) => fail(first, attemptId);
+  for (let count = 0; count < 3; count++) cluster.submit({ name: 'sibling', placement: 'pack' });
+  cluster.run(500);
+  expect(first.started).toHaveLength(4);
+  first.silent = true;
+  other.onLaunch = ({ attemptId }) => fail(other, attemptId);
+  cluster.run(14_000);
+  expect(cluster.get(taskId)).toMatchObject({ state: 'TASK_QUEUED', attempts: 2 });
+  first.silent = false;
+  cluster.run(3_000);
+  expect(cluster.get(taskId).attempts).toBe(3);
 });

@@ -264,13 +264,14 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   }
 
   couldRun(requested: ResourcesRequest): boolean {
-    const { calls, agents, hosts, maintenance } = this.kernel;
+    const { calls, agents, hosts, maintenance, ledger } = this.kernel;
     const request = calls.createRequest(this.framework, DRY_RUN_ID, requested);
     const rules = new Constraints(request.constraints);
     let ranksLeft = request.gang?.ranks ?? 1;
     const isEnough = (agentId: AgentId, info: Omit<OpenAgent, 'agentId'>) => {
       if (maintenance.get(agentId) !== undefined) return false;
-      const agent = { ...info, agentId, avoided: agents.avoided.get(agentId) };
+      const total = ledger.reservations.getUnreserved(agentId, info.total);
+      const agent = { ...info, agentId, total, avoided: agents.avoided.get(agentId) };
       ranksLeft -= countRanksIfEmpty(request, rules, agent);
       return ranksLeft <= 0;
     };

@@ -298,3 +298,26 @@ test.each([
   lab.cluster.run(110_000);
   expect(lab.cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', attempts });
 });
+
+test('a second try waits a day at most for a host that stays full', () => {
+  const cluster = new SmallCluster();
+  const master = cluster.master('m1');
+  cluster.lead(master);
+  const full = cluster.agent('a1', master);
+  cluster.run(1_000);
+  cluster.submit({ name: 'endless', resources: { cpus: 4 } });
+  cluster.run(1_000);
+  full.run(full.started[0]!);
+  const bad = cluster.agent('a2', master);
+  bad.onLaunch = ({ attemptId }) => bad.status(attemptId, 'TASK_FAILED', failures['no start']);
+  const id = cluster.submit({ name: 'job' });
+  cluster.run(1_000);
+  const skipHours = (hours: number) => {
+    cluster.world.clock.wallOffsetMs += hours * 3_600_000;
+    cluster.run(31_000);
+  };
+  skipHours(23);
+  expect(cluster.get(id)).toMatchObject({ state: 'TASK_QUEUED', attempts: 1 });
+  skipHours(1);
+  expect(cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', attempts: 2 });
+});

@@ -35,7 +35,9 @@ export function* validateLimit(facts: TaskFacts, task: StoredTask): Generator<st
   const { id, node, versions } = task;
   const causes = listCauses(task);
   const latestBefore = versions.at(-2)!.node.requeues?.causes.at(-1);
-  if (latestBefore && !causes.some(({ attempt }) => attempt === latestBefore.attempt))
+  // A late success moves its attempt to the end, which changes the numbers.
+  const isKept = causes.some(({ attempt }) => attempt === latestBefore?.attempt);
+  if (latestBefore && !isKept && node.state !== 'TASK_FINISHED')
     yield `has forgotten why attempt ${latestBefore.attempt} was requeued`;
   if (facts.records.mayBeReopened(id)) return;
   const mayBeReleased = facts.records.listRelatedCalls(id, 'task.release').length > 0;

@@ -28,7 +28,8 @@ export function listAvoidingConstraints(host: LaunchHost, task: Task): Constrain
 /** Returns undefined unless the task can do without the hosts that are suspect for its owner. */
 export function findSuspectsConstraint(host: LaunchHost, task: Task): Constraint | undefined {
   const suspects = host.suspects.findConstraint(task.owner);
-  if (suspects === undefined || !isJob(task)) return undefined;
+  // After an overlap the request names one host, and would be placed and refused there in each turn.
+  if (suspects === undefined || !isJob(task) || task.overlap?.hasFailed) return undefined;
   const own = task.failedOn === undefined ? [] : [excludeHost(task.failedOn)];
   return couldRunWith(host, task, [...own, suspects]) ? suspects : undefined;
 }

@@ -67,7 +67,13 @@ export function findLateSuccess(task: Task): Attempt | undefined {
  */
 export function restoreAsLast(task: Task, attempt: Attempt): void {
   if (attempt === task.attempt) return;
-  const others = task.earlier!.attempts.filter((one) => one !== attempt);
+  const { attempts } = task.earlier!;
+  const others = attempts.filter((one) => one !== attempt);
+  // Attempts are numbered by their position, and each cause must stay with its own.
+  const number = task.attempts - attempts.length + attempts.indexOf(attempt);
+  const renumber = (old: number) => (old === number ? task.attempts : old - Number(old > number));
+  const causes = task.requeues?.causes.map((one) => ({ ...one, attempt: renumber(one.attempt) }));
+  task.requeues &&= { ...task.requeues, causes: causes! };
   const spent = task.givenUp!.spentBefore ?? sumSpent({});
   task.earlier = { attempts: [...others, toAttemptView(task.attempt!)], spent };
   task.attempt = attempt;

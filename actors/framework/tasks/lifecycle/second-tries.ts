@@ -4,15 +4,16 @@
  * fault runs it twice at most. The results go to master/launches/suspect-hosts.ts, which compares
  * the hosts.
  *
- * A task's *siblings* are the other jobs of its owner that have been queued or running since it was
- * submitted, or shortly before. Names, directories and arrays do not matter, because a script may
- * submit each job of a sweep with its own.
+ * A task's *siblings* are the other jobs of its owner that have been queued, have started or have
+ * finished since it was submitted, or shortly before. Names, directories and arrays do not matter,
+ * because a script may submit each job of a sweep with its own.
  */
 
 import type { EndedRun, LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { REPLACEABLE_LABEL } from '#protocol/resources/unreachable-wait.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { TaskEventType } from '../model/chart.ts';
@@ -39,6 +40,13 @@ const WAIT_CHECK_INTERVAL_MS = 30_000;
  * that is silent for longer is probably off, and the owner still has to learn the task's result.
  */
 const OVERLAP_WAIT_MS = 900_000;
+/**
+ * How long a second try waits for another host, which a service may fill for ever. It is long,
+ * because a task that returns to a bad host fails for good, and jobs can fill the others for hours.
+ */
+const OTHER_HOST_WAIT_MS = 86_400_000;
+/** Users come and go, so we forget the first owners once there are more than can exist. */
+const ACTIVITIES_MAX = 2 * limits.users;
 /** Each host of a failed gang costs a visit of all agents. */
 const GANG_HOSTS_MAX = 8;
 
@@ -209,7 +217,9 @@ export class SecondTries {
     const hasFinished = chart.state === 'TASK_FINISHED';
     if (chart.state === 'TASK_BLOCKED' || (chart.isFinal && !hasFinished) || !isJob(task)) return;
     const othersAtMs = this.getOthersSeenAtMs(owner, id);
-    this.activities.set(owner, { lastId: id, lastAtMs: clock.wallMs(), othersAtMs });
+    const { activities } = this;
+    activities.set(owner, { lastId: id, lastAtMs: clock.wallMs(), othersAtMs });
+    if (activities.size > ACTIVITIES_MAX) activities.delete(activities.keys().next().value!);
     if ((failedOn !== undefined || task.overlap?.hasFailed) && chart.value === 'queued')
       this.waitChecks.set(task, clock.monotonicMs() + WAIT_CHECK_INTERVAL_MS);
     // An array has no attempt of its own.
@@ -235,16 +245,17 @@ export class SecondTries {
   }
 
   /**
-   * Lets a task use the host on which it has failed, if the others have gone away. We also do that
-   * if its command has failed and no sibling has come after all, because other users may keep the
-   * other hosts busy for days, while its owner waits to hear of a typing error.
+   * Lets a task use the host on which it has failed, if the others have gone away or stay full. We
+   * also do that if its command has failed and no sibling has come after all, because other users
+   * may keep the other hosts busy for hours, while its owner waits to hear of a typing error.
    */
   private checkFailedOn(task: Task): void {
-    const { launches } = this.deps;
+    const { clock, launches } = this.deps;
     const { failedOn, attempt } = task;
     if (failedOn === undefined) return;
     const isWorthWaiting = attempt?.startedAtMs === undefined || this.hasSiblings(task);
-    if (isWorthWaiting && couldRunWithout(launches, task, failedOn)) return;
+    const isOverdue = clock.wallMs() - (attempt?.endedAtMs ?? 0) > OTHER_HOST_WAIT_MS;
+    if (isWorthWaiting && !isOverdue && couldRunWithout(launches, task, failedOn)) return;
     launches.suspects.withdrawFailure(toEndedRun(task), failedOn);
     task.failedOn = undefined;
   }

@@ -25,6 +25,7 @@ import {
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { subtractOrNothing } from './allocation.ts';
 
 const volume = z.object({
   /**
@@ -97,6 +98,12 @@ export class Reservations {
     if (!this.volumes.has(agentId)) return total;
     const all = [...this.on(agentId).values()].map(({ resources }) => resources);
     return { ...total, disk: Math.max(total.disk, all.reduce(addResources, NOTHING).disk) };
+  }
+
+  /** Returns the part of the agent's total that requests can get. */
+  getUnreserved(agentId: AgentId, total: Resources): Resources {
+    const reserved = Array.from(this.on(agentId).values(), ({ resources }) => resources);
+    return reserved.reduce(subtractOrNothing, this.withVolumes(agentId, total));
   }
 
   allVolumes(): readonly Volume[] {
