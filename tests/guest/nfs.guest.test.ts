@@ -107,6 +107,12 @@ test('jobs wait while no host can automount their directory, and status names th
   await guest.waitUntil('root', 'mesozoo status');
 });
 
+test('a read-only export on one host costs no job, and status names that host', async () => {
+  const array = await asAnna('sbatch --parsable -a 1-8 -D /tools --wrap true');
+  await awaitState(array, 'COMPLETED');
+  await guest.waitUntil('root', "mesozoo status 2>&1 | grep '^mesozoo: .*second'");
+});
+
 /** Runs a job in `directory` on the second host, which must not reject it first. */
 async function expectFirstAttempt(directory: string): Promise<void> {
   const tasks = await guest.readJson<TaskView[]>(
