@@ -22,7 +22,11 @@ test('tasks that change while a long queue is being sent end up with their curre
     },
   };
   const requests = new ResourceRequests(
-    { ...host, obstacles: { isEmpty: true } } as LaunchHost,
+    {
+      ...host,
+      obstacles: { isEmpty: true },
+      suspects: { findConstraint: () => undefined },
+    } as unknown as LaunchHost,
     { monotonicMs: () => 0 } as Clock,
   );
   const tasks = Array.from({ length: TASKS }, (_, order) => createTask(order));
