@@ -68,10 +68,11 @@ export function formatUsage(task: TaskView, nowMs: number): string {
   )}${runs.map(formatCause).join('')}`;
 }
 
-function formatCause({ hostname, requeue }: Run): string {
+function formatCause({ hostname, requeue, exitCode }: Run): string {
   if (requeue === undefined) return '';
   const line = `Attempt ${requeue.attempt} on ${hostname} was requeued: ${formatRequeue(requeue)}`;
-  return `${sanitize(line)}\n`;
+  const isLateSuccess = requeue.reason === 'REASON_AGENT_REMOVED' && exitCode === 0;
+  return `${sanitize(line)}${isLateSuccess ? '; the agent reported its success later' : ''}\n`;
 }
 
 function getLastRun({ attempt, array, history, endedAtMs }: TaskView): Run {

@@ -7,6 +7,7 @@
  * Also triggers the retransmission of unanswered launch and kill messages.
  */
 
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { CUT_SUSPECTED_MS } from '#protocol/agents/attachment.ts';
 import type { AgentMessages, Withdrawal } from '#protocol/agents/messages.ts';
 import { type AgentId, type AttemptId, getTaskId, type TaskId } from '#protocol/core/ids.ts';
@@ -380,8 +381,8 @@ export class LivenessMonitor {
     for (const launch of launches) {
       const cause = launch.isGivenUp
         ? 'could not be reached to stop the task'
-        : 'did not come back';
-      const message = explanation ?? `the agent ${launch.agentId} ${cause}`;
+        : 'did not come back in time';
+      const message = explanation ?? `the agent ${getAgentName(launch.agentId)} ${cause}`;
       // The bundled framework treats both reasons alike.
       const isByOperator = explanation !== undefined && !launch.framework.isBundled;
       const reason = isByOperator ? 'REASON_AGENT_REMOVED_BY_OPERATOR' : 'REASON_AGENT_REMOVED';

@@ -94,7 +94,7 @@ describe('agent drain', () => {
 });
 
 test.each([
-  ['undrain', 'blue-2 is no longer drained: active\n'],
+  ['undrain', 'blue-2 is back in service: active\n'],
   ['gone', 'blue-2 is marked as gone\n'],
 ])('agent %s', async (name, stdout) => {
   expect(await cluster.run('agent', name, 'blue-2')).toEqual({ exitCode: 0, stdout, stderr: '' });

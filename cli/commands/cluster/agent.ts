@@ -108,7 +108,7 @@ function addUndrain(agent: Command, deps: CommandDeps): void {
   setAction(deps, command, async (context, word: string) => {
     const { agentId, state } = await changeAgent(context, 'undrain', word);
     if (!context.json)
-      context.print(`${sanitize(getAgentName(agentId))} is no longer drained: ${state}\n`);
+      context.print(`${sanitize(getAgentName(agentId))} is back in service: ${state}\n`);
     return exitCodes.ok;
   });
 }
