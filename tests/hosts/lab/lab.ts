@@ -19,6 +19,8 @@ export interface LabOptions {
   readonly packageFile?: string | undefined;
   /** All hosts and boots have this machine's boot id, as containers do. */
   readonly sharesBootId?: boolean | undefined;
+  /** What the agents of `startCluster` and `join` offer. Default: all cpus of this machine. */
+  readonly cpusPerHost?: number;
 }
 
 export class Lab implements Site {
@@ -29,22 +31,25 @@ export class Lab implements Site {
   readonly hosts: LabHost[] = [];
   readonly sharesBootId: boolean;
   private readonly prefix: string;
+  /** Precedes `up` and `join`, whose unit keeps the variables. */
+  private readonly exportScript: string;
   private readonly addresses = new Map<string, string>();
   private addressCount = 0;
   /** Has the switch, and removes the lab's cgroups and files, also if this process is killed. */
   private holder: ChildProcess | undefined;
 
   /** Returns a lab without hosts. */
-  static async open({ packageFile, sharesBootId = false }: LabOptions = {}): Promise<Lab> {
+  static async open({ packageFile, ...options }: LabOptions = {}): Promise<Lab> {
     await ensureLatestNats();
-    const lab = new Lab(await installOnce(packageFile ?? (await packCheckout())), sharesBootId);
+    const lab = new Lab(await installOnce(packageFile ?? (await packCheckout())), options);
     await lab.create();
     return lab;
   }
 
-  private constructor(prefix: string, sharesBootId: boolean) {
+  private constructor(prefix: string, { sharesBootId = false, cpusPerHost }: LabOptions) {
     this.prefix = prefix;
     this.sharesBootId = sharesBootId;
+    this.exportScript = cpusPerHost === undefined ? '' : `export MESOZOO_CPUS=${cpusPerHost}; `;
   }
 
   get switchPid(): number {
@@ -66,14 +71,14 @@ export class Lab implements Site {
   /** Adds the host `head`, and starts a cluster there. */
   async startCluster(upOptions = ''): Promise<LabHost> {
     const head = await this.addInstalledHost('head');
-    await head.runOk(`mesozoo up --at-boot --no-example ${upOptions}`);
+    await head.runOk(`${this.exportScript}mesozoo up --at-boot --no-example ${upOptions}`);
     return head;
   }
 
   /** Runs a join command of the first host on `host`. */
   async join(host: LabHost, inviteOptions = '', joinOptions = ''): Promise<void> {
     const command = await this.hosts[0]!.runOk(`mesozoo host invite ${inviteOptions}`);
-    await host.runOk(`${command} --at-boot ${joinOptions}`);
+    await host.runOk(`${this.exportScript}${command} --at-boot ${joinOptions}`);
   }
 
   /** Returns a host that is off, with a snapshot of the disks of `original`, and a new address. */

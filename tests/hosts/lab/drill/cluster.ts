@@ -12,6 +12,8 @@ import { waitFor } from './timeline.ts';
 export const SERVERS = ['head', 'n1', 'n2'];
 export const GPU_HOST = 'gpu1';
 export const HOSTS = [...SERVERS, GPU_HOST];
+/** Beside the services, each host has room for three jobs, and any three hosts for twelve at most. */
+export const CPUS_PER_HOST = 4;
 /** `status` keeps this problem for some minutes after the copy has gone. */
 export const REFUSED_COPY = /its copy on .* was refused/;
 const SERVICES = [

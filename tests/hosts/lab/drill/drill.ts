@@ -6,10 +6,11 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { SeededRandom } from '#simulation/core/random.ts';
 import { Lab } from '../lab.ts';
 import { repackOnce } from '../packages.ts';
-import { DrillCluster, namesHost, SERVERS } from './cluster.ts';
+import { CPUS_PER_HOST, DrillCluster, namesHost, SERVERS } from './cluster.ts';
 import { type Fault, faults, NEXT_VERSION, upgrade } from './faults.ts';
 import { Jobs, type Submission } from './jobs.ts';
-import { planRounds, type Round } from './plan.ts';
+import { type FaultRound, formatRound, isSolo, planRounds, type Round } from './plan.ts';
+import { SoloRounds } from './solo-rounds.ts';
 import { Timeline, waitFor } from './timeline.ts';
 
 /** With more, no server might be left for commands. */
@@ -22,7 +23,7 @@ export async function runDrill(seed: number, entries: readonly string[]): Promis
   const rounds = planRounds(random.fork('plan'), entries);
   const hasUpgrade = rounds.some(({ kind }) => kind === 'upgrade');
   const nextPackage = hasUpgrade ? await repackOnce(NEXT_VERSION) : undefined;
-  const lab = await Lab.open({ sharesBootId: random.chance(0.5) });
+  const lab = await Lab.open({ sharesBootId: random.chance(0.5), cpusPerHost: CPUS_PER_HOST });
   const timeline = new Timeline();
   try {
     timeline.note(`seed ${seed}: ${rounds.map(formatRound).join(', ')}`);
@@ -89,16 +90,19 @@ class Drill {
   }
 
   private async runRound(round: Round): Promise<Round> {
-    await this.jobs.startHeld(round.heldJob);
-    await this.submitAll(round.jobsBefore);
-    await (round.kind === 'upgrade'
-      ? this.runUpgrade(round)
-      : this.runFault(round, faults[round.kind]));
+    if (isSolo(round)) await new SoloRounds(this.cluster, this.timeline, this.jobs).run(round);
+    else {
+      await this.jobs.startHeld(round.heldJob);
+      await this.submitAll(round.jobsBefore);
+      await (round.kind === 'upgrade'
+        ? this.runUpgrade(round)
+        : this.runFault(round, faults[round.kind]));
+    }
     this.note(round, 'is over');
     return round;
   }
 
-  private async runFault(round: Round, { inject, symptom }: Fault): Promise<void> {
+  private async runFault(round: FaultRound, { inject, symptom }: Fault): Promise<void> {
     const { cluster, jobs } = this;
     await cluster.avoid(round.host);
     this.note(round, 'begins');
@@ -115,7 +119,7 @@ class Drill {
     cluster.useAgain(round.host);
   }
 
-  private async runUpgrade(round: Round): Promise<void> {
+  private async runUpgrade(round: FaultRound): Promise<void> {
     const { cluster, jobs } = this;
     await cluster.waitUntilHealthy();
     this.note(round, 'begins');
@@ -155,18 +159,16 @@ class Drill {
   }
 }
 
-const formatRound = ({ kind, host }: Round) => `${kind}@${host}`;
-
-const takesServers = ({ kind, host }: Round) =>
+const takesServers = ({ kind, host }: FaultRound) =>
   kind === 'upgrade' || (SERVERS.includes(host) && !faults[kind].sparesServers);
 
 /** The quorum needs two of the three servers, and an upgrade needs a healthy cluster. */
 function mayOverlap(rounds: readonly Round[]): boolean {
-  if (rounds.some(({ kind }) => kind === 'upgrade')) return rounds.length === 1;
+  if (rounds.some((round) => round.kind === 'upgrade' || isSolo(round))) return rounds.length === 1;
   return (
     rounds.length <= CONCURRENT_FAULTS_MAX &&
     new Set(rounds.map(({ host }) => host)).size === rounds.length &&
-    rounds.filter(takesServers).length <= 1
+    rounds.filter((round) => !isSolo(round) && takesServers(round)).length <= 1
   );
 }
 

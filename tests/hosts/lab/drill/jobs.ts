@@ -10,6 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { Colleague } from '../accounts.ts';
+import { quote, run } from '../shell.ts';
 import type { DrillCluster } from './cluster.ts';
 import { type Timeline, waitFor } from './timeline.ts';
 
@@ -17,13 +18,29 @@ export interface Submission {
   readonly name: string;
   readonly owner: Colleague;
   /** See job.sh. `steps` is held inside its step, and `late-steps` before it. */
-  readonly kind: 'plain' | 'gpu' | 'steps' | 'late-steps' | 'chain';
+  readonly kind:
+    | 'plain'
+    | 'gpu'
+    | 'steps'
+    | 'late-steps'
+    | 'chain'
+    | 'convert'
+    | 'consumer'
+    | 'cleaner'
+    | 'fail'
+    | 'fill-disk';
   readonly seconds: number;
   readonly elements?: number;
   readonly hosts?: readonly string[];
+  /** Further options of sbatch. */
+  readonly options?: string;
+  /** The job fails by its own fault, with this code. */
+  readonly exitCode?: number;
+  /** How often the job, or each of its elements, may start. Default: any number of times. */
+  readonly startsMax?: number;
 }
 
-type JobRecord = Record<'id' | 'name' | 'state', string>;
+type JobRecord = Record<'id' | 'name' | 'state' | 'exitCode', string>;
 const DESCRIBED_JOBS_MAX = 5;
 
 export class Jobs {
@@ -35,6 +52,8 @@ export class Jobs {
     this.cluster = cluster;
     this.timeline = timeline;
     copyFileSync(join(import.meta.dirname, 'job.sh'), this.path('job.sh'));
+    copyFileSync(join(import.meta.dirname, 'convert.py'), this.path('exports/srv/convert.py'));
+    chmodSync(this.path('exports/srv/convert.py'), 0o755);
     for (const name of ['locks', 'held']) mkdirSync(this.path(name));
     writeFileSync(this.path('jobs.log'), '');
     for (const name of ['job.sh', 'locks', 'jobs.log']) chmodSync(this.path(name), 0o777);
@@ -47,8 +66,10 @@ export class Jobs {
       job.elements && `-a 1-${job.elements}`,
       job.hosts && `-N ${job.hosts.length} -w ${job.hosts}`,
       job.kind === 'gpu' && '--gres=gpu:1',
+      job.options,
     ];
-    const command = `sbatch ${options.filter(Boolean).join(' ')} /mnt/job.sh ${job.kind} ${job.seconds}`;
+    const script = `/mnt/job.sh ${job.kind} ${job.seconds} ${job.exitCode ?? ''}`.trim();
+    const command = `sbatch ${options.filter(Boolean).join(' ')} ${script}`;
     const { code, all, host } = await this.cluster.run(command, job.owner);
     const text = `${job.owner} on ${host}: ${command}: ${all.trim()}`;
     if (code === 0) {
@@ -60,71 +81,116 @@ export class Jobs {
 
   /** Resolves when the job runs on all its hosts. It does not end before `release`. */
   async startHeld(job: Submission): Promise<void> {
-    writeFileSync(this.path('held', job.name), '');
+    this.hold(job);
     if (!(await this.submit(job))) return;
     const parts = job.kind === 'steps' ? ['rank0', 'rank1'] : ['batch'];
     const listMissing = () => parts.filter((part) => this.countStarts(job, part) === 0);
     await waitFor(`${job.name} has started`, listMissing, { intervalMs: 250 });
   }
 
+  /** The job may start, but does not end before `release`. */
+  hold({ name }: Submission): void {
+    writeFileSync(this.path('held', name), '');
+  }
+
   release({ name }: Submission): void {
     rmSync(this.path('held', name), { force: true });
   }
 
-  countStarts({ name }: Submission, part = 'batch'): number {
-    return this.readLog().filter(
-      (each) => each.event === 'start' && each.name === name && each.part === part,
-    ).length;
+  /** Returns the id of a job that has started. */
+  getId(job: Submission): string {
+    const [start] = this.listEvents(job, 'start');
+    if (start === undefined) throw new Error(`${job.name} has not started`);
+    return start.id!;
   }
 
-  waitUntilEnded(jobs: Iterable<{ name: string }> = this.listExpected()): Promise<void> {
+  /** Returns what job.sh has recorded. */
+  listEvents({ name }: Submission, event: string) {
+    return this.readLog().filter((each) => each.event === event && each.name === name);
+  }
+
+  countStarts(job: Submission, part = 'batch'): number {
+    return this.listEvents(job, 'start').filter((each) => each.part === part).length;
+  }
+
+  waitForEvent(job: Submission, event: string): Promise<void> {
+    const listMissing = () => (this.listEvents(job, event).length > 0 ? [] : ['it has not']);
+    return waitFor(`${job.name} has recorded "${event}"`, listMissing, { intervalMs: 250 });
+  }
+
+  /** Of two runs at once, only the first has the job's lock, which its trap would keep too. */
+  waitUntilFirstRunIsGone(job: Submission): Promise<void> {
+    const script = `flock --nonblock ${quote(this.path('locks', `${this.getId(job)}.batch`))} true`;
+    const listObstacles = async () => ((await run(script)).code === 0 ? [] : ['it has its lock']);
+    return waitFor(`the first run of ${job.name} is gone`, listObstacles, { intervalMs: 500 });
+  }
+
+  async waitUntilEnded(jobs: Iterable<{ name: string }> = this.listExpected()): Promise<void> {
     // squeue also lists the instances of services.
     const names = [...jobs].map(({ name }) => name);
-    return waitFor('all jobs have ended', async () => {
+    if (names.length === 0) return;
+    await waitFor('all jobs have ended', async () => {
       const { all } = await this.cluster.run(`squeue -h -n ${names} -o "%i %j %T %R"`);
       return all.split('\n').filter(Boolean);
     });
   }
 
   async check(): Promise<void> {
-    const table = await this.cluster.runOk('sacct -aXnP -S now-1days -o JobIDRaw,JobName,State');
+    const table = await this.cluster.runOk(
+      'sacct -aXnP -S now-1days -o JobIDRaw,JobName,State,ExitCode',
+    );
     const records = table.split('\n').map((line) => {
-      const [id, name, state] = line.split('|');
-      return { id, name, state } as JobRecord;
+      const [id, name, state, exitCode] = line.split('|');
+      return { id, name, state, exitCode } as JobRecord;
     });
     let describedJobs = 0;
-    for (const { name, owner, countMin, countMax } of this.listExpected()) {
+    for (const { name, job, countMin, countMax } of this.listExpected()) {
       const found = records.filter((record) => record.name === name);
       if (found.length < countMin || found.length > countMax)
         this.timeline.fail(`sacct lists ${found.length} jobs named ${name}, and not ${countMin}`);
       for (const record of found) {
-        const problem = this.findProblem(record, owner);
+        const problem = this.findProblem(record, job);
         if (problem === undefined) continue;
         this.timeline.fail(`job ${record.id} (${name}) ${problem}`);
         describedJobs += 1;
-        if (describedJobs <= DESCRIBED_JOBS_MAX) await this.describe(record, owner);
+        if (describedJobs <= DESCRIBED_JOBS_MAX) await this.describe(record, job.owner);
       }
     }
     const completed = records.filter(({ state }) => state === 'COMPLETED');
     const starts = this.readLog().filter(
       ({ event, part }) => event === 'start' && part === 'batch',
     );
-    this.timeline.note(`${completed.length} jobs have completed, after ${starts.length} starts`);
+    const failed = records.filter(({ state }) => state === 'FAILED');
+    this.timeline.note(
+      `${completed.length} jobs have completed and ${failed.length} have failed, after ${starts.length} starts`,
+    );
   }
 
   private *listExpected() {
     for (const job of this.accepted) {
-      const { name, owner, elements = 1 } = job;
-      yield { name, owner, countMin: elements, countMax: elements };
+      const { name, elements = 1 } = job;
+      yield { name, job, countMin: elements, countMax: elements };
       // A job that is requeued after its sbatch submits another successor.
       if (job.kind === 'chain')
-        yield { name: `${name}-successor`, owner, countMin: 1, countMax: this.countStarts(job) };
+        yield { name: `${name}-successor`, job, countMin: 1, countMax: this.countStarts(job) };
     }
   }
 
-  private findProblem({ id, name, state }: JobRecord, owner: Colleague): string | undefined {
-    if (this.readLog().some((each) => each.id === id && each.event === 'overlap'))
+  private findProblem(record: JobRecord, job: Submission): string | undefined {
+    const { id, name, state, exitCode } = record;
+    const { owner, startsMax = Number.POSITIVE_INFINITY } = job;
+    const events = this.readLog().filter((each) => each.id === id);
+    // A cleaner is meant to start again while it runs on a host that is cut off.
+    if (job.kind !== 'cleaner' && events.some(({ event }) => event === 'overlap'))
       return 'has run twice at once';
+    const starts = events.filter(({ event }) => event === 'start').length;
+    if (starts > startsMax) return `has started ${starts} times`;
+    if (job.exitCode !== undefined) {
+      const isOwnFailure = state === 'FAILED' && exitCode === `${job.exitCode}:0`;
+      return isOwnFailure
+        ? undefined
+        : `is ${state} with ${exitCode}, and not FAILED with ${job.exitCode}`;
+    }
     if (state !== 'COMPLETED') return `is ${state}`;
     const file = this.path('exports/home', owner, `result-${id}`);
     const hasResult = existsSync(file) && readFileSync(file, 'utf8') === `${name} ${owner}\n`;
@@ -144,8 +210,8 @@ export class Jobs {
     return readFileSync(this.path('jobs.log'), 'utf8')
       .split('\n')
       .map((line) => {
-        const [, event, id, name, part] = line.split(' ');
-        return { event, id, name, part };
+        const [, event, id, name, part, host] = line.split(' ');
+        return { event, id, name, part, host };
       });
   }
 
