@@ -132,9 +132,10 @@ export class BackfillWorkload implements Workload {
         onCreated: (taskId) => {
           created.push(taskId);
         },
-        onState: (taskId, { state, attempt, attempts }) => {
+        onState: (taskId, { state, attempt, attempts, hadSecondTry }) => {
           if (attempt?.revocable && state !== 'TASK_QUEUED') this.borrowing.add(taskId);
-          if (attempts > 0 && state === 'TASK_QUEUED') this.revoked.add(taskId);
+          // A second try avoids a host, so it may wait although it fits.
+          if (attempts > 0 && state === 'TASK_QUEUED' && !hadSecondTry) this.revoked.add(taskId);
           else if (state !== 'TASK_STAGING') this.revoked.delete(taskId);
           if (attempt?.promotedAtMs === undefined || promoted.has(attempt.attemptId)) return;
           promoted.add(attempt.attemptId);
@@ -209,8 +210,9 @@ export class BackfillWorkload implements Workload {
         }),
       })),
       reservations: actor!.listReservations().flatMap(({ requestId, startsInMs, hostnames }) => {
-        const holder = waiting.find(({ taskId }) => taskId === requestId);
-        return holder === undefined ? [] : [{ holder, startMs: nowMs + startsInMs, hostnames }];
+        // The holder is not in `waiting` if it has timed out, and waits for its second try.
+        const record = this.records.acknowledged.find(({ taskId }) => taskId === requestId);
+        return record ? [{ holder: toShape(record), startMs: nowMs + startsInMs, hostnames }] : [];
       }),
     };
   }
