@@ -23,6 +23,8 @@ const failures = {
   'no wrapper': { afterMs: 500, state: 'TASK_LOST', reason: 'REASON_EXIT_UNKNOWN' },
 } satisfies Record<string, Failure>;
 
+const timeout: Failure = { ...failures.hang, afterMs: 20 };
+
 const getAgentId = (host: number) => `h${host}-000000-M01234567-S1`;
 const pinTo = (host: number) => ({
   constraints: [{ attribute: 'agentId', equals: getAgentId(host) }],
@@ -225,6 +227,9 @@ describe("a job's own fault", () => {
     [{}, failures['no start'], 2],
     [{}, { ...exit, failedWithHost: true }, 2],
     [{ requeue: false }, exit, 1],
+    [{ timeoutSeconds: 60 }, { ...timeout, used: { cpuSeconds: 1 } }, 2],
+    [{ timeoutSeconds: 60 }, { ...timeout, used: { cpuSeconds: 50 } }, 1],
+    [{ timeoutSeconds: 60, timeoutWarning: { signal: 'SIGUSR1', beforeSeconds: 10 } }, timeout, 1],
     [{ retry: { attempts: 3, delaySeconds: 0 } }, exit, 3],
   ])('with %j and %j launches it %i times, without a delay or blame', (request, failure, count) => {
     const lab = createLab();

@@ -47,6 +47,8 @@ const OVERLAP_WAIT_MS = 900_000;
 const OTHER_HOST_WAIT_MS = 86_400_000;
 /** Users come and go, so we forget the first owners once there are more than can exist. */
 const ACTIVITIES_MAX = 2 * limits.users;
+/** An attempt that has used more cpus than this on average has not hung. */
+const BUSY_CPUS = 0.5;
 /** Each host of a failed gang costs a visit of all agents. */
 const GANG_HOSTS_MAX = 8;
 
@@ -155,9 +157,10 @@ export class SecondTries {
     // A full disk or a broken mount is already in `status`, and must leave it with its repair.
     const isShown = isProved && details.reason !== 'REASON_CONTAINER_LIMITATION_MEMORY';
     const hostnames = isProved || isUnstarted ? [origin.hostname] : listHosts(task, origin);
-    this.compareHosts(task, hostnames, !isShown);
+    const isOwn = !isProved && hasUsedItsTime(task, details);
+    this.compareHosts(task, hostnames, !isShown && !isOwn);
     // An attempt that has lost its wrapper is requeued anyway.
-    if (task.hadSecondTry || event === 'AGENT_LOST') return false;
+    if (isOwn || task.hadSecondTry || event === 'AGENT_LOST') return false;
     const mayTryElsewhere = task.failedOn !== undefined && event !== 'ATTEMPT_FAILED_PERMANENTLY';
     if (isUnstarted && mayTryElsewhere) return true;
     if (request.requeue === false) return false;
@@ -269,6 +272,17 @@ function isUnexplainedFailure(task: Task, event: TaskEventType, { reason }: Tran
   // A host that kills processes may kill the command's wrapper too.
   const hasLostWrapper = event === 'AGENT_LOST' && reason === 'REASON_EXIT_UNKNOWN';
   return hasLostWrapper || event === 'ATTEMPT_FAILED' || event === 'ATTEMPT_FAILED_PERMANENTLY';
+}
+
+/**
+ * Whether the attempt has reached its time limit without hanging. A repeat would cost the whole
+ * limit again. And a job that asks for a warning plans to reach its limit: it often submits its own
+ * continuation then, beside which a repeat would run.
+ */
+function hasUsedItsTime({ request, attempt }: Task, { reason }: TransitionDetails): boolean {
+  if (reason !== 'REASON_MAX_COMPLETION_TIME_REACHED') return false;
+  const busySeconds = BUSY_CPUS * (request.timeoutSeconds ?? 0);
+  return request.timeoutWarning !== undefined || (attempt!.used?.cpuSeconds ?? 0) > busySeconds;
 }
 
 /** Whether nobody is attached to this very attempt, or replaces the task when it fails. */
