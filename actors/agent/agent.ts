@@ -140,7 +140,7 @@ export class AgentActor implements Actor {
       },
       awaitsReading: () => this.devices.monitor.isStale,
       checkHealth: (task) => this.devices.checkHealth(task),
-      findDiskError: () => this.devices.monitor.findDiskError(),
+      findDiskError: (periodMs) => this.devices.monitor.findDiskError(periodMs),
       findLendingObstacle: (task) => this.lender.findObstacle(task),
       mayLaunch: () => this.registration.mayLaunch(),
       onChanged: () => this.presence.changed(),

@@ -313,7 +313,7 @@ export class AttemptRunner implements AttemptControl {
       lifecycle.send({ type: lifecycle.matches('finalizing') ? 'FINALIZED' : 'EXITED' });
     };
     storeResults(this.deps.files, attempt, statusNow, (status) =>
-      checkHostAfterFailure(this.deps, attempt, status, finish),
+      checkHostAfterFailure(this.deps, attempt, this.getAgeMs(attempt), status, finish),
     );
     // Most attempts have nothing to store and no failure to explain, and have ended by now.
     if (attempt.end === undefined) lifecycle.send({ type: 'FINALIZATION_BEGUN' });

@@ -16,10 +16,10 @@ test.each<[string, { exitCode?: number; diskError?: string; obstacle?: Obstacle 
   const world = AgentWorld.registered();
   world.sendFromMaster({ ...launchMessage('t1.1'), prerequisites: [directory] });
   world.run(5);
-  // A disk that has room again at the end says nothing about the host.
-  world.hostUsage.diskError = 'the disk is full';
-  world.run(30_000);
   world.hostUsage.diskError = diskError;
+  world.run(30_000);
+  world.hostUsage.diskError = undefined;
+  world.run(120_000);
   world.processes.obstacle = obstacle;
   world.processes.end('t1.1', { kind: 'exited', exitCode });
   world.run(100);

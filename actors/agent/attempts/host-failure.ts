@@ -19,17 +19,19 @@ const COMMAND_FAILURES: readonly (TaskReason | undefined)[] = [
 
 export interface HostFailureDeps {
   readonly processes: Pick<Processes, 'probeDirectory' | 'readOutput'>;
-  /** Returns why no sandbox can be written now. */
-  findDiskError(): string | undefined;
+  /** Returns why no sandbox can be written now, or could be within the last `periodMs`. */
+  findDiskError(periodMs: number): string | undefined;
 }
 
 /**
- * Calls `done` with the terminal status, which has `failedWithHost` if the disk is full, or if the
- * task's account or one of its file systems is away. The call is synchronous unless it probes.
+ * Calls `done` with the terminal status, which has `failedWithHost` if the disk was full while the
+ * attempt ran, or if the task's account or one of its file systems is away. The call is synchronous
+ * unless it probes.
  */
 export function checkHostAfterFailure(
   deps: HostFailureDeps,
   attempt: Attempt,
+  ageMs: number,
   ended: Status,
   done: (status: Status) => void,
 ): void {
@@ -50,9 +52,10 @@ export function checkHostAfterFailure(
     report();
     return;
   }
-  // The wrapper has removed the attempt's TMPDIR by now. If the disk has room again, the attempt
-  // has probably filled it itself.
-  const diskError = deps.findDiskError();
+  // The disk may have room again, because the wrapper has removed this attempt's TMPDIR. But it may
+  // as well have removed a neighbour's, or an operator has freed some space. We cannot tell, so the
+  // task gets its one second try, which shows whether it fills a disk by itself.
+  const diskError = deps.findDiskError(ageMs);
   if (diskError !== undefined) report(diskError);
   else
     probePrerequisites(deps.processes, task, (obstacle) =>

@@ -33,6 +33,8 @@ export class HostMonitor {
   private readonly deps: HostMonitorDeps;
   private isReading = false;
   private diskError: string | undefined;
+  /** The last one that has ended, with the monotonic time at which that was noticed. */
+  private pastDiskError: { readonly reason: string; readonly untilMs: number } | undefined;
   private timer: Timer | undefined;
   /** Counts the events that make all earlier readings stale. */
   private generation = 0;
@@ -94,12 +96,17 @@ export class HostMonitor {
     const before = this.diskError;
     this.diskError = this.deps.hostUsage?.checkDisk?.();
     if (this.diskError !== before) this.updateFault();
+    if (before !== undefined)
+      this.pastDiskError = { reason: before, untilMs: this.deps.clock.monotonicMs() };
     return this.diskError !== before;
   }
 
-  /** Returns why no sandbox can be written now, which the last periodic check may not show. */
-  findDiskError(): string | undefined {
-    return this.deps.hostUsage?.checkDisk?.();
+  /** Returns why no sandbox can be written now, or could be within the last `periodMs`. */
+  findDiskError(periodMs: number): string | undefined {
+    const { clock, hostUsage } = this.deps;
+    const past = this.pastDiskError;
+    const isRecent = past !== undefined && clock.monotonicMs() - past.untilMs < periodMs;
+    return isRecent ? past.reason : (this.diskError ?? hostUsage?.checkDisk?.());
   }
 
   hasFailed({ id, parentId = id }: Gpu): boolean {
