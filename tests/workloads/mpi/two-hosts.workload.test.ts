@@ -38,8 +38,11 @@ beforeAll(async () => {
 afterAll(() => network.close());
 
 describe('two hosts in network namespaces', { timeout: 300_000 }, () => {
-  test('an agent whose hostname did not resolve is named by its address', async () => {
-    expect(await shell('sinfo -Nho %N | sort')).toEqual([network.hosts[1]!.address, 'first']);
+  test('lists show a name that did not resolve, and jobs get the address instead', async () => {
+    const { address } = network.hosts[1]!;
+    expect(await shell("sinfo -Nho '%N %o' | sort")).toEqual(['first first', `second ${address}`]);
+    const nodeName = await shell('srun -w second -D / printenv SLURMD_NODENAME 2>/dev/null');
+    expect(nodeName).toEqual([address]);
   });
 
   // Over TCP, MPICH 4.0.2 can hang in MPI_Finalize under any launcher; see the guide.
