@@ -5,6 +5,7 @@ import { defineEndpoint, replyType } from '../core/endpoint.ts';
 import type { Resources } from '../resources/resources.ts';
 import type { TaskState } from '../tasks/task-states.ts';
 import type { HostSummary } from './host-api.ts';
+import type { Problem } from './problems.ts';
 import type { VolumeAlert } from './volume-usage.ts';
 
 /**
@@ -97,6 +98,8 @@ export interface ClusterState {
    * could halt an upgrade.
    */
   readonly sharingWarnings?: readonly string[];
+  /** The most severe first. A leader of release 1.3 has no such list. */
+  readonly problems?: readonly Problem[];
   /** Submitted tasks by state. */
   readonly tasks: Readonly<Record<TaskState, number>>;
   readonly coords: readonly {

@@ -63,6 +63,7 @@ import { Operators } from '../operators/operators.ts';
 import { ReservationManager } from '../operators/reservation-manager.ts';
 import { UsageStore } from '../operators/usage-store.ts';
 import { WriteBatcher } from '../persistence/write-batcher.ts';
+import { ProblemRegistry } from '../problems/registry.ts';
 import { DirectoryProber } from '../relay/directories.ts';
 import { JoinedHostProxy } from '../relay/joined-hosts.ts';
 import { AgentRelay } from '../relay/relay.ts';
@@ -140,6 +141,7 @@ export function createBaseLayer(deps: KernelDeps) {
     settings,
     subjects: createSubjects(cluster),
     leader: new LeaderStatus(clock, transport, master),
+    problems: new ProblemRegistry(),
     skipped: new SkippedRecords(log),
     writes,
     slicer: new CommitSlicer(clock, () => writes.backlog(), masterLimits.sliceWorkMax),

@@ -127,6 +127,7 @@ export class Leadership implements ServingLeadership {
         this.kernel.forecast.getExpectedStartMs(requestId as RequestId),
       hasRequestsAhead: (id) => this.kernel.allocator.queries.hasRequestsAhead(id as RequestId),
       directories,
+      problems: this.kernel.problems,
       serviceHost: createServiceHost(this.kernel, options.bundled.id, options),
     });
     this.bundledOwner.listener = this.bundled.attempts;
@@ -248,6 +249,7 @@ export class Leadership implements ServingLeadership {
       agents: this.kernel.agents.listViews(),
       hosts: this.kernel.hosts.list(),
       frameworks: this.kernel.frameworks.listViews(),
+      problems: this.kernel.problems.list(),
       warnings: this.listServerWarnings(),
       copyWarnings: this.kernel.duplicates.warnings(),
       holdWarnings: this.bundled.listHoldWarnings(),

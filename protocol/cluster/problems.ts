@@ -1,0 +1,78 @@
+/**
+ * A problem is something that a person must act on. The leading master derives one list of them
+ * (decision 159), and a problem leaves that list by itself when its cause is gone.
+ */
+
+/** The codes are stable. docs/reference/problems.md is generated from their meanings. */
+export const problemCodes = {
+  NO_QUORUM: 'The coords have no quorum.',
+  NO_MASTER: 'No master leads.',
+  COORD_FAILED: 'A coord does not answer, has no vote or does not serve clients.',
+  COORD_WARNING: "Clients' znodes or sessions are near their limit, or a coord requires no login.",
+  MASTER_WARNING:
+    'The history is incomplete, a record is ignored, a route is missing, or a copy was refused.',
+  AGENT_UNREACHABLE: 'A host is down, or an agent is unreachable.',
+  AGENT_FAULT: 'A host cannot start some or all tasks.',
+  TASK_HELD: 'A task was lost too often, and waits for its owner.',
+  SERVICE_DEGRADED: 'A service lacks ready instances, is in a crash loop or has failed.',
+  SCHEDULE_FAILING: "A schedule's last run has failed, or could not be submitted.",
+  SCHEDULE_OVERDUE: 'A schedule has not succeeded for longer than its timetable explains.',
+  TABLE_FILLING: "A limited table, or a user's share of it, is at least 80 % full.",
+
+  BACKUP_FAILING: 'The last scheduled backup has failed.',
+  BACKUP_OVERDUE: 'No backup has succeeded for longer than its timetable explains.',
+  DISK_FILLING: "A host's disk is nearly full.",
+  CLOCK_SKEW: "A host's clock differs from the others.",
+  CERTIFICATE_EXPIRING: 'A certificate expires soon, or has expired.',
+
+  CLOCK_UNTRUSTED: "The leading master's clock has jumped, so nothing expires by it yet.",
+
+  WEBHOOK_FAILING: 'The webhook does not accept the changes of this list.',
+  HEARTBEAT_FAILING: 'The heartbeat URL does not accept calls.',
+} as const;
+export type ProblemCode = keyof typeof problemCodes;
+
+/**
+ * The most severe first. `unavailable`: requests are not served. `degraded`: they are, but
+ * something has failed. A `warning` changes neither the cluster's health nor an exit code.
+ */
+export const severities = ['unavailable', 'degraded', 'warning'] as const;
+export type Severity = (typeof severities)[number];
+
+export interface Problem {
+  readonly code: ProblemCode;
+  readonly severity: Severity;
+  /** `cluster`, or `KIND/NAME`: `host/n1`, `schedule/ada/dump`, `service/web`, `table/users`. */
+  readonly object: string;
+  /**
+   * What is wrong: a sentence that names the object, without a capital or a period. It may contain
+   * names that users and agents choose.
+   */
+  readonly message: string;
+  /** The next step, in the imperative. It says who must take it, and where, if that matters. */
+  readonly remedy: string;
+  /** The wall time at which the problem began. */
+  readonly sinceMs?: number | undefined;
+  /** The wall time until which an operator has muted the problem. */
+  readonly mutedUntilMs?: number | undefined;
+  /** The user whose object this is. */
+  readonly owner?: string | undefined;
+}
+
+/** Returns the problems that exist now. It changes nothing, and does not visit every task. */
+export type ProblemSource = () => Iterable<Problem>;
+
+/** Where a component of the leading master adds its source, once, when it is constructed. */
+export interface ProblemSources {
+  add(source: ProblemSource): void;
+}
+
+/** Returns a problem's identity. Its message may change while it remains the same problem. */
+export function getProblemKey({ code, object }: Pick<Problem, 'code' | 'object'>): string {
+  return `${code} ${object}`;
+}
+
+/** Returns the message and the remedy as one line. */
+export function formatProblem({ message, remedy }: Pick<Problem, 'message' | 'remedy'>): string {
+  return remedy === '' ? message : `${message}: ${remedy}`;
+}
