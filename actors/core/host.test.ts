@@ -21,6 +21,7 @@ function world() {
   const clock: Clock = {
     monotonicMs: () => 0,
     wallMs: () => 0,
+    uptimeMs: () => 0,
     after: (_, handler) => {
       const timer = { handler, cancelled: false };
       timers.push(timer);

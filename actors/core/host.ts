@@ -169,6 +169,7 @@ export class Host<P extends HostedPorts> {
     return {
       monotonicMs: () => clock.monotonicMs(),
       wallMs: () => clock.wallMs(),
+      uptimeMs: () => clock.uptimeMs(),
       after: (delayMs, handler): Timer => {
         let cancelled = false;
         // A timer may have fired and be waiting in the mailbox when an earlier input cancels it.

@@ -7,6 +7,7 @@ test('follows a step back at once, and a step forward only when it has lasted a 
   const time = { monotonicMs: 0, offsetMs: 100 * DAY_MS };
   const clock = new RetentionClock({
     monotonicMs: () => time.monotonicMs,
+    uptimeMs: () => time.monotonicMs,
     wallMs: () => time.monotonicMs + time.offsetMs,
   });
   const readDays = (monotonicDays: number, offsetDays: number) => {

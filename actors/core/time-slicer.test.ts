@@ -9,6 +9,7 @@ function begin(count: number) {
   const clock: Clock = {
     monotonicMs: () => seen.items / 100,
     wallMs: () => 0,
+    uptimeMs: () => 0,
     after(_, handler) {
       waiting.add(handler);
       return { cancel: () => void waiting.delete(handler) };

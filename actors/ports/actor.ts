@@ -11,6 +11,7 @@
 import type { z } from 'zod';
 import type { ErrorBody } from '#protocol/core/errors.ts';
 import type { ServiceName } from '#protocol/nats/subjects.ts';
+import type { ClockReport } from '#protocol/tasks/in-use.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { Inspection } from './inspection.ts';
 
@@ -28,6 +29,8 @@ export interface Actor {
 
 export interface Ports {
   readonly clock: Clock;
+  /** Masters and agents have one. Read it with `getTrustedClock`. */
+  readonly trustedClock?: TrustedClock | undefined;
   readonly random: Random;
   readonly transport: Transport;
   readonly log: Logger;
@@ -54,7 +57,22 @@ export interface Clock {
   monotonicMs(): number;
   /** Milliseconds since 1970, for display and for `ctime`. May jump. */
   wallMs(): number;
+  /** Like `monotonicMs`, but since the host's boot, and including the time of a suspend. */
+  uptimeMs(): number;
   after(delayMs: number, handler: () => void): Timer;
+}
+
+/** Wall time for ages and expiry, in milliseconds since 1970. A wrong clock deletes nothing early. */
+export interface TrustedClock {
+  /** The earliest that it can be now. Compare with it to decide that something has expired. */
+  nowMs(): number;
+  /** The latest that it can be now. Store it as the time from which an age counts. */
+  stampMs(): number;
+  /** The size of a step on probation that a person should check; negative for a step back. */
+  suspectStepMs(): number | undefined;
+  /** Returns what other processes pass to `onReport`; undefined after a suspect step. */
+  report(): ClockReport | undefined;
+  onReport(source: string, report: ClockReport | undefined): void;
 }
 
 export interface Random {

@@ -6,6 +6,7 @@ import { Scheduler } from '#simulation/core/scheduler.ts';
 export class FakeClock extends SimulatedClock {
   /** Change it to set the wall clock, which starts at 2023-11-14T22:13:20Z. */
   wallOffsetMs = 1_700_000_000_000 - WALL_START_MS;
+  private suspendedMs = 0;
 
   constructor() {
     super(new Scheduler(), new Lifetime('test'));
@@ -14,6 +15,7 @@ export class FakeClock extends SimulatedClock {
   // Properties, so that a test can spread the clock to replace one of them.
   override monotonicMs = () => super.monotonicMs();
   override wallMs = () => super.wallMs() + this.wallOffsetMs;
+  override uptimeMs = () => super.uptimeMs() + this.suspendedMs;
   override after = (delayMs: number, run: () => void) => super.after(delayMs, run);
 
   soon(run: () => void): void {
@@ -35,6 +37,12 @@ export class FakeClock extends SimulatedClock {
   /** Lets time pass as in a stopped process: the timers that become due wait for `advance`. */
   skip(ms: number): void {
     this.scheduler.skip(ms * 1000);
+  }
+
+  /** Lets time pass as on a suspended host: the monotonic clock and the timers stand still. */
+  suspend(ms: number): void {
+    this.suspendedMs += ms;
+    this.wallOffsetMs += ms;
   }
 
   /** Drops all timers, as when the process dies. */

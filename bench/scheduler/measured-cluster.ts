@@ -22,8 +22,11 @@ export class MeasuredCluster {
     const getPorts = world.ports.bind(world);
     // Time passes within a turn, so that time slices end as they do in production.
     const monotonicMs = () => world.clock.monotonicMs() + getTurnMs();
-    const { wallMs, after } = world.clock;
-    world.ports = (name) => ({ ...getPorts(name), clock: { monotonicMs, wallMs, after } });
+    const { wallMs, uptimeMs, after } = world.clock;
+    world.ports = (name) => ({
+      ...getPorts(name),
+      clock: { monotonicMs, wallMs, uptimeMs, after },
+    });
     coord.refuse = (name) => {
       if (name === 'multi') this.writes += 1;
       return undefined;

@@ -1,4 +1,5 @@
 /** Implements the Clock port with Node's timers. */
+import os from 'node:os';
 import { performance } from 'node:perf_hooks';
 import type { Clock } from '#actors/ports/actor.ts';
 
@@ -8,9 +9,13 @@ import type { Clock } from '#actors/ports/actor.ts';
  */
 const DELAY_MAX_MS = 2 ** 31 - 1;
 
+const startUptimeMs = os.uptime() * 1000 - performance.now();
+
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
+  // The uptime is coarse, and some containers emulate it, so the monotonic clock is its minimum.
+  uptimeMs: () => Math.max(os.uptime() * 1000, startUptimeMs + performance.now()),
   after(delayMs, handler) {
     // A timer takes at least a millisecond, so time-sliced work would be idle for a third of the
     // time.

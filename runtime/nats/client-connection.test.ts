@@ -13,6 +13,7 @@ test('notifies once that a reply is late, and keeps waiting', () => {
     clock: {
       monotonicMs: () => 0,
       wallMs: () => 0,
+      uptimeMs: () => 0,
       after: (delayMs, run) => {
         timers.push({ delayMs, run });
         return { cancel: nothing };

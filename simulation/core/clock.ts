@@ -43,6 +43,10 @@ export class SimulatedClock implements Clock {
     return toWallMs(this.scheduler.nowMs, this.error);
   }
 
+  uptimeMs(): number {
+    return this.monotonicMs();
+  }
+
   after(delayMs: number, handler: () => void): Timer {
     const event = this.scheduler.after((delayMs * 1000) / this.error.rate, () =>
       this.lifetime.input(handler),

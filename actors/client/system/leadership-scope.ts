@@ -55,6 +55,7 @@ export class LeadershipScope {
     return {
       monotonicMs: () => clock.monotonicMs(),
       wallMs: () => clock.wallMs(),
+      uptimeMs: () => clock.uptimeMs(),
       after: (delayMs, handler) => {
         const timer = clock.after(delayMs, () => {
           this.releases.delete(cancel);

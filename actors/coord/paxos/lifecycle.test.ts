@@ -6,6 +6,7 @@ import { CoordinatorChartValue } from './testing/chart-value.ts';
 const clock = {
   monotonicMs: () => 0,
   wallMs: () => 0,
+  uptimeMs: () => 0,
   after: () => ({ cancel: () => undefined }),
 };
 

@@ -18,6 +18,7 @@ function leader() {
   const clock: Clock = {
     monotonicMs: () => 0,
     wallMs: () => 0,
+    uptimeMs: () => 0,
     after(delayMs, handler) {
       timers.set(handler, delayMs);
       return { cancel: () => void timers.delete(handler) };

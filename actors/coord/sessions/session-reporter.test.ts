@@ -12,6 +12,7 @@ function setUp() {
     clock: {
       monotonicMs: () => clock.nowMs,
       wallMs: () => 0,
+      uptimeMs: () => 0,
       after: () => ({ cancel: () => undefined }),
     },
     resendMs: 200,

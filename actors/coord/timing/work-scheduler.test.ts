@@ -5,7 +5,12 @@ import { WorkScheduler } from './work-scheduler.ts';
 function createScheduler() {
   const time = { nowMs: 0 };
   const readMs = () => time.nowMs;
-  const clock = { monotonicMs: readMs, wallMs: readMs, after: () => ({ cancel: () => undefined }) };
+  const clock = {
+    monotonicMs: readMs,
+    wallMs: readMs,
+    uptimeMs: readMs,
+    after: () => ({ cancel: () => undefined }),
+  };
   return { time, scheduler: new WorkScheduler(clock, 1000) };
 }
 

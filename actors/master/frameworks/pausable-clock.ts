@@ -25,6 +25,10 @@ export class PausableClock implements Clock {
     return this.clock.wallMs();
   }
 
+  uptimeMs(): number {
+    return this.clock.uptimeMs();
+  }
+
   after(delayMs: number, handler: () => void): Timer {
     const timer: PendingTimer = { leftMs: delayMs, handler };
     this.timers.add(timer);

@@ -114,6 +114,7 @@ describe('new sessions take tokens', () => {
     const clock = {
       monotonicMs: () => world.nowMs,
       wallMs: () => 0,
+      uptimeMs: () => 0,
       after: () => ({ cancel: () => undefined }),
     };
     const random = { next: () => chance, bytes: () => new Uint8Array() };

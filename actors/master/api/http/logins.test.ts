@@ -12,6 +12,7 @@ function setUp() {
   const clock: Clock = {
     monotonicMs: () => 0,
     wallMs: () => 0,
+    uptimeMs: () => 0,
     after(_, run) {
       timers.add(run);
       return { cancel: () => void timers.delete(run) };

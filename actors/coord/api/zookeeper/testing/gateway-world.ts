@@ -226,6 +226,7 @@ export class GatewayWorld {
     return {
       monotonicMs: () => this.nowMs,
       wallMs: () => this.nowMs,
+      uptimeMs: () => this.nowMs,
       after: () => ({ cancel: () => undefined }),
     };
   }

@@ -10,6 +10,7 @@ function createSlicer() {
   const slicer = new ResponseSlicer({
     monotonicMs: () => nowMs,
     wallMs: () => nowMs,
+    uptimeMs: () => nowMs,
     after: (_, handler) => {
       due.push(handler);
       return { cancel: () => due.pop() };
