@@ -69,11 +69,14 @@ export interface HistoryQuery {
   readonly name?: string | undefined;
   readonly queue?: string | undefined;
   readonly owner?: string | undefined;
+  readonly owners?: readonly string[] | undefined;
   readonly agentId?: string | undefined;
   readonly array?: string | undefined;
   readonly numbers?: readonly number[] | undefined;
   readonly idPrefix?: string | undefined;
   readonly sinceMs?: number | undefined;
+  /** A hint: tasks that were submitted later may be left out. */
+  readonly untilMs?: number | undefined;
   readonly order: 'id' | 'oldest' | 'newest';
   readonly after?: ListPosition | undefined;
   /** The last task to examine, as `seek` returned it for the same query. */

@@ -123,6 +123,11 @@ export function createContext(platform: Platform, connection: Connection, json: 
   };
 }
 
+/** Resolves when all output is written. Without this, a slow reader such as `less` fills our memory. */
+export async function waitForFlush(output: Output): Promise<void> {
+  if (output.writableLength) await new Promise<void>((resolve) => output.write('', resolve));
+}
+
 /** Resolves at the first Ctrl-C or SIGTERM. */
 export function waitForInterrupt(context: Context): Promise<Interrupt> {
   return new Promise((resolve) => {
@@ -134,7 +139,7 @@ export function waitForInterrupt(context: Context): Promise<Interrupt> {
 }
 
 /** A JSON replacer that prints bytes as UTF-8 text instead of as numbers. */
-function replaceBytes(this: unknown, key: string, value: unknown): unknown {
+export function replaceBytes(this: unknown, key: string, value: unknown): unknown {
   const raw = (this as Record<string, unknown>)[key];
   return raw instanceof Uint8Array ? Buffer.from(raw).toString('utf8') : value;
 }

@@ -29,17 +29,24 @@ interface Cell {
 /**
  * Renders a table that ends with a newline. Undefined values print as `-`. To fit `maxWidth`,
  * columns that have a `minWidth` are truncated.
+ *
+ * To print a table in parts, pass the same `widths`, at first empty, for each. Only the first part
+ * has the head, and later ones keep its widths as far as their values fit.
  */
 export function formatTable<Row>(
   columns: readonly Column<Row>[],
   rows: readonly Row[],
   maxWidth = Number.POSITIVE_INFINITY,
+  widths: number[] = [],
 ): string {
+  const hasHead = widths.length === 0;
   const titles = columns.map(({ title }) => createCell(title));
   const cells = columns.map((column) => listCells(column, rows));
-  const widths = cells.map((own, index) =>
-    own.reduce((most, { width }) => Math.max(most, width), titles[index]!.width),
-  );
+  for (const [index, own] of cells.entries())
+    widths[index] = own.reduce(
+      (most, { width }) => Math.max(most, width),
+      widths[index] ?? titles[index]!.width,
+    );
   shrinkColumns(columns, widths, maxWidth);
   const renderers = columns.map((column, index) => createRenderer(column, widths[index]!));
   const joinLine = (texts: readonly string[]) => texts.join(COLUMN_GAP).trimEnd();
@@ -47,7 +54,7 @@ export function formatTable<Row>(
   const lines = rows.map((row, at) =>
     joinLine(renderers.map((render, index) => render(cells[index]![at]!, row))),
   );
-  return [head].concat(lines, '').join('\n');
+  return (hasHead ? [head] : []).concat(lines, '').join('\n');
 }
 
 function listCells<Row>(column: Column<Row>, rows: readonly Row[]): Cell[] {

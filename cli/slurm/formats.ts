@@ -159,7 +159,8 @@ export const ACCOUNTING_OPTIONS = 'n|noheader p|parsable P|parsable2';
 
 /**
  * Returns a formatter for the given fields: case-insensitive names or prefixes, each with an
- * optional `%WIDTH`. Throws BAD_ARGUMENT immediately for an unknown field.
+ * optional `%WIDTH`. Throws BAD_ARGUMENT immediately for an unknown field. Only the formatter's
+ * first result has the head, so that a table can be printed in parts.
  */
 export function createAccountingTable<Row>(
   fields: AccountingFields<Row>,
@@ -190,7 +191,7 @@ export function createAccountingTable<Row>(
     ? [line(({ name }) => name)]
     : [line(({ name, width }) => name.slice(0, width)), line(({ width }) => '-'.repeat(width))];
   return (rows) => [
-    ...(options.has('noheader') ? [] : head),
+    ...(options.has('noheader') ? [] : head.splice(0)),
     ...rows.map((row) => line(({ value }) => String(value(row) ?? ''))),
   ];
 }

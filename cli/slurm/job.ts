@@ -364,17 +364,23 @@ const waitingReasons: Readonly<Partial<Record<NonNullable<Job['waitingFor']>, st
   end: 'JobArrayTaskLimit',
 };
 
+/** Returns a function that lists the owners whom the options select, if any. `me` is the calling user. */
+export function readOwners(options: Options): (me: string) => string[] | undefined {
+  // As in Slurm, a name comes before a uid. Otherwise `scancel -u` could hit the caller's own jobs.
+  const isOwnUid = (user: string) => user === String(process.getuid?.()) && !hasAccountNamed(user);
+  const users = options.has('me')
+    ? [getOwnUser()]
+    : options.list('user', 'users', 'uid')?.map((user) => (isOwnUid(user) ? getOwnUser() : user));
+  return (me) => users?.map((user) => (user === getOwnUser() ? me : user));
+}
+
 /**
  * Builds a filter from the options that squeue, sacct and scancel share. `me` is the calling user.
  * Throws BAD_ARGUMENT.
  */
 export function createJobFilter(options: Options): (job: JobWith, me: string) => boolean {
   const states = options.list('state', 'states')?.flatMap(parseStates);
-  // As in Slurm, a name comes before a uid. Otherwise `scancel -u` could hit the caller's own jobs.
-  const isOwnUid = (user: string) => user === String(process.getuid?.()) && !hasAccountNamed(user);
-  const users = options.has('me')
-    ? [getOwnUser()]
-    : options.list('user', 'users', 'uid')?.map((user) => (isOwnUid(user) ? getOwnUser() : user));
+  const listOwners = readOwners(options);
   const partitions = options.list('partition');
   const accounts = options.list('account', 'accounts');
   const qos = options.list('qos');
@@ -382,7 +388,7 @@ export function createJobFilter(options: Options): (job: JobWith, me: string) =>
   return (job, me) =>
     ![
       states?.includes(job.state),
-      users?.some((user) => job.task.owner === (user === getOwnUser() ? me : user)),
+      listOwners(me)?.includes(job.task.owner),
       partitions?.includes(job.partition),
       accounts?.includes(job.label('account') ?? ''),
       qos?.includes(job.label('qos') ?? 'normal'),

@@ -9,7 +9,13 @@ import { getArrayIndices, IndexSet, parseIndices } from '#protocol/tasks/arrays/
 import { findServiceName, formatSparedServices } from '#protocol/tasks/service-tasks.ts';
 import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
 import type { TaskField, TaskView } from '#protocol/tasks/task-views.ts';
-import { isArrayTask, listProjectedPages, listTasks, type TaskFilter } from '../tasks/lookup.ts';
+import {
+  isArrayTask,
+  listProjectedPages,
+  listTaskBatches,
+  listTasks,
+  type TaskFilter,
+} from '../tasks/lookup.ts';
 import { failUsage, requestTask, type SlurmContext } from './command.ts';
 import { JOB_FIELDS, Job, type JobTask, type JobWith, toJobState } from './job.ts';
 
@@ -123,6 +129,23 @@ export function findProjectedJobs(
   });
 }
 
+/** Like `findJobs`, in at least one batch. With `hints`, the master may leave out other jobs. */
+export async function* findJobBatches(
+  call: SlurmContext,
+  query: JobQuery,
+  hints: Pick<TaskFilter, 'owners' | 'untilMs'>,
+): AsyncGenerator<Job[]> {
+  if (query.ids !== undefined) return yield await findJobs(call, query);
+  const filter = { ...toTaskFilter(query), ...hints };
+  for await (const { tasks } of listTaskBatches(await call.connect(), filter))
+    yield await collectJobs(call, query, async () => tasks);
+}
+
+function toTaskFilter({ names, sinceMs }: JobQuery): TaskFilter {
+  const period = sinceMs === undefined ? LIVE : { sinceMs };
+  return { ...period, ...(names?.length === 1 && { name: toTaskName(names[0]!) }) };
+}
+
 async function collectJobs<Task extends JobTask>(
   call: SlurmContext,
   query: JobQuery,
@@ -130,13 +153,9 @@ async function collectJobs<Task extends JobTask>(
 ): Promise<Job<Task | TaskView>[]> {
   const { names, sinceMs } = query;
   const { ids, tasks: named } = (query.ids && (await resolveJobIds(call, query.ids))) ?? {};
-  const period = sinceMs === undefined ? LIVE : { sinceMs };
   const tasks: (Task | TaskView)[] = named
     ? [...named.values()].sort((a, b) => a.number - b.number)
-    : await list({
-        ...period,
-        ...(names?.length === 1 && { name: toTaskName(names[0]!) }),
-      });
+    : await list(toTaskFilter(query));
   const idsByNumber = Map.groupBy(ids ?? [], ({ number }) => number);
   const jobs: Job<Task | TaskView>[] = [];
   for (const task of tasks) {

@@ -20,7 +20,7 @@ import { exitCodes } from '../core/exit-codes.ts';
 import { addClusterOptions } from '../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../core/run-command.ts';
 import { formatState } from '../format/labels.ts';
-import { findLiveTask, findTask } from './lookup.ts';
+import { findLiveTask, findTask, isPattern } from './lookup.ts';
 import { selectTasks, splitByRun } from './selector.ts';
 
 /**
@@ -236,8 +236,4 @@ async function buildFilters(
     else filters.push({ ...common, numbers: [task.number] });
   }
   return filters;
-}
-
-function isPattern(word: string): boolean {
-  return /[*?]/.test(word);
 }

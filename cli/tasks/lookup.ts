@@ -22,6 +22,12 @@ import { readPagesAhead } from './read-ahead.ts';
  */
 const NUMBER = /^[1-9]\d{0,5}$/;
 const LONG_REPLY = { hasLongReply: true };
+/** The history has years. Where a word is ambiguous, only the tasks of this period are candidates. */
+export const RECENT_MS = 7 * 86_400_000;
+/** Among a million ids, some begin with any shorter word of hexadecimal letters, such as `add`. */
+const OLD_ID_PREFIX_LENGTH_MIN = 8;
+/** Enough tasks to choose the widths of a table's columns, and few enough to arrive at once. */
+const BATCH_TASKS = 2000;
 
 /**
  * Names are not unique: a name selects the caller's newest task of that name, or else anyone's
@@ -34,10 +40,13 @@ export async function findTask(connection: Connection, word: string): Promise<Ta
     const last = await findNewestByName(connection, word);
     if (last !== undefined) return last;
   }
+  const period = word.length < OLD_ID_PREFIX_LENGTH_MIN && {
+    sinceMs: connection.ports.clock.wallMs() - RECENT_MS,
+  };
   for (const idPrefix of /^[A-Za-z0-9][\w-]{0,120}$/.test(word) && !NUMBER.test(word)
     ? [`key-${word}`, word]
     : []) {
-    const { tasks, more } = await readTaskPage(connection, { idPrefix, limit: 5 });
+    const { tasks, more } = await readTaskPage(connection, { idPrefix, limit: 5, ...period });
     if (tasks.length > 1)
       throw new MesozooError(
         'NO_TASK',
@@ -117,7 +126,7 @@ export async function findLiveTask(connection: Connection, word: string): Promis
     : [];
   const isOwn = ({ owner }: TaskView) => owner === connection.owner;
   // An operator runs `kill build` just after their own "build" has ended, and another user's
-  // "build" is still running. That one must not be hit. So if the caller has any task of the name,
+  // "build" is still running. That one must not be hit. So if the caller has a recent task of the name,
   // even an ended one, only the caller's tasks count.
   const prefersOwn =
     named.every(isOwn) || isOwn((await findNewestByName(connection, word)) ?? named[0]!);
@@ -133,7 +142,10 @@ export async function findLiveTask(connection: Connection, word: string): Promis
   return task ?? findTask(connection, word);
 }
 
-/** Returns the caller's newest task of that name, or else anyone's newest. */
+/**
+ * Returns the caller's newest task of that name, or else anyone's newest. A task of the caller does
+ * not count if it had ended over a week before the newest was submitted.
+ */
 async function findNewestByName(
   connection: Connection,
   name: string,
@@ -141,7 +153,8 @@ async function findNewestByName(
   const filter: TaskFilter = { name, order: 'newest', limit: 1 };
   const [last] = (await readTaskPage(connection, filter)).tasks;
   if (last === undefined || last.owner === connection.owner) return last;
-  return (await readTaskPage(connection, { ...filter, owner: connection.owner })).tasks[0] ?? last;
+  const own = { ...filter, owner: connection.owner, sinceMs: last.submittedAtMs - RECENT_MS };
+  return (await readTaskPage(connection, own)).tasks[0] ?? last;
 }
 
 /** Lists all matching tasks, following pagination. */
@@ -175,6 +188,39 @@ export async function* listProjectedPages<Field extends TaskField>(
   for await (const page of readPagesAhead(read)) {
     const tasks = await completeArrays(connection, filter, page.tasks);
     yield { ...page, tasks } as TaskPage<never>;
+  }
+}
+
+/**
+ * Lists tasks other than elements by ascending number, in batches, so that a command can print years
+ * of history as it reads them. There is at least one batch. The caller must apply `owners` and
+ * `untilMs` again. `fields` must include `number`, and works as in `listProjectedPages`.
+ */
+export async function* listTaskBatches(
+  connection: Connection,
+  { owners, untilMs, ...filter }: TaskFilter,
+): AsyncGenerator<TaskPage<TaskView>> {
+  const { fields, ...unprojected } = filter;
+  const request: TaskFilter = { ...filter, order: 'oldest', limit: limits.listPage };
+  const tasks: TaskView[] = [];
+  for (let last: TaskView | undefined, more = true; more; ) {
+    // The cursor is a number, because the oldest tasks may expire while we read.
+    const fromNumber = last && last.number + 1;
+    const page: TaskPage<TaskView> = await readTaskPage(connection, {
+      ...request,
+      owners,
+      untilMs,
+      fromNumber,
+    }).catch((error) => {
+      // A leader of release 1.3 refuses these three fields. It may take over between two pages.
+      if (!['UNKNOWN_FIELD', 'BAD_REQUEST'].includes(error.code)) throw error;
+      return readTaskPage(connection, { ...request, after: last?.taskId });
+    });
+    [last, more] = [page.tasks.at(-1), page.more];
+    tasks.push(
+      ...(fields ? await completeArrays(connection, unprojected, page.tasks) : page.tasks),
+    );
+    if (!more || tasks.length >= BATCH_TASKS) yield { ...page, tasks: tasks.splice(0) };
   }
 }
 
@@ -254,4 +300,8 @@ async function getTask(connection: Connection, taskId: string): Promise<TaskView
     if (code === 'NO_HISTORY' && (await findNewestByName(connection, taskId))) return undefined;
     throw error;
   }
+}
+
+export function isPattern(word: string): boolean {
+  return /[*?]/.test(word);
 }

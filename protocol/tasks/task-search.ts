@@ -188,13 +188,26 @@ export const taskFilter = {
 
 export const listRequest = z.strictObject({
   ...taskFilter,
+  owners: z
+    .array(z.string())
+    .max(limits.listPage)
+    .optional()
+    .describe('Only tasks of these owners'),
+  untilMs: z
+    .number()
+    .optional()
+    .describe(
+      'Omits tasks that were submitted after this time (ms since 1970), except as the last task of a page that has `more`',
+    ),
   order: z.enum(['id', 'oldest', 'newest']).default('id').describe('By id, or by submission'),
   after: taskId.optional().describe('The last id of the previous page'),
   fromNumber: z
     .int()
     .min(1)
     .optional()
-    .describe('With the order `newest`: starts at this task number, or the next lower one'),
+    .describe(
+      'With the order `newest` or `oldest`: starts at this task number, or the next one in that order',
+    ),
   limit: z
     .int()
     .min(1)

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { FakeCluster, taskView } from '../../testing/fake-cluster.ts';
 
@@ -82,19 +83,73 @@ describe('ps', () => {
     expect(cluster.requests.at(-1)).toMatchObject({ subject: 'task.list', request: { agentId } });
   });
 
-  test('reads all pages, and passes the filter', async () => {
-    const cluster = new FakeCluster();
-    cluster.replies['task.list'] = ({ after }) =>
-      after === undefined ? { tasks: [tasks[0]], more: true } : { tasks: [tasks[1]], more: false };
-    const result = await cluster.run('ps', '--json', '-s', 'queued,TASK_FAILED', '--name', 'x');
-    expect(JSON.parse(result.stdout).map(({ taskId }: { taskId: string }) => taskId)).toEqual([
-      'a',
-      'b',
-    ]);
-    expect(cluster.requests.map(({ request }) => request)).toEqual([
-      { states: ['TASK_QUEUED', 'TASK_FAILED'], name: 'x', limit: 500 },
-      { states: ['TASK_QUEUED', 'TASK_FAILED'], name: 'x', limit: 500, after: 'b' },
-    ]);
+  describe('with a long history', () => {
+    const history = Array.from({ length: 4500 }, (_, at) =>
+      taskView({
+        taskId: `t${at + 1}`,
+        number: at + 1,
+        name: at === 0 ? 'the-longest-name' : 'x',
+        owner: at < 4000 ? 'local' : 'ada',
+        state: 'TASK_FAILED',
+      }),
+    );
+    const readPage = (from: number) => ({
+      tasks: history.slice(from, from + 500),
+      more: from + 500 < history.length,
+    });
+    const createCluster = (list: (fromNumber: number, after?: string) => object) => {
+      const cluster = new FakeCluster();
+      cluster.replies['task.list'] = ({ fromNumber = 1, after }) =>
+        list(fromNumber as number, after as string);
+      return cluster;
+    };
+
+    test('prints one aligned table, which shows a user who appears late', async () => {
+      const { stdout } = await createCluster((from) => readPage(from - 1)).run('ps', '--all');
+      const [head, ...rows] = stdout.trimEnd().split('\n');
+      expect(rows.map((row) => Number.parseInt(row, 10))).toEqual(
+        history.map(({ number }) => number),
+      );
+      expect(new Set(rows.map((row) => row.indexOf('failed')))).toEqual(
+        new Set([head!.indexOf('STATE')]),
+      );
+      expect(rows.at(-1)).toContain(' ada ');
+    });
+
+    test('prints one JSON array, and passes the filter', async () => {
+      const cluster = createCluster((from) => readPage(from - 1));
+      const { stdout } = await cluster.run(
+        'ps',
+        '--json',
+        '-s',
+        'queued,TASK_FAILED',
+        '--name',
+        'x',
+      );
+      expect(stdout).toBe(`${JSON.stringify(history, undefined, 2)}\n`);
+      for (const { request } of cluster.requests)
+        expect(request).toMatchObject({ states: ['TASK_QUEUED', 'TASK_FAILED'], name: 'x' });
+    });
+
+    test('prints before it has read everything, and fails if the rest cannot be read', async () => {
+      const cluster = createCluster((from) => {
+        if (from > 3000) throw new MesozooError('NO_HISTORY', 'the disk has failed');
+        return readPage(from - 1);
+      });
+      const { stdout, exitCode } = await cluster.run('ps', '--all');
+      expect(stdout).toMatch(/^2000 /m);
+      expect(exitCode).not.toBe(0);
+    });
+
+    test('continues when a leader of release 1.3 takes over', async () => {
+      const cluster = createCluster((from, after) => {
+        if (from > 1000)
+          throw new MesozooError('BAD_REQUEST', 'fromNumber: requires the order "newest"');
+        return readPage(after === undefined ? from - 1 : Number(after.slice(1)));
+      });
+      const { stdout } = await cluster.run('ps', '--all', '--json');
+      expect(stdout).toBe(`${JSON.stringify(history, undefined, 2)}\n`);
+    });
   });
 
   test('suggests --all if no task is active', async () => {

@@ -8,14 +8,14 @@ import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { formatHealth } from '#protocol/tasks/check-results.ts';
 import { isFinal, type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
-import type { TaskView, TaskWith, Used } from '#protocol/tasks/task-views.ts';
+import type { TaskField, TaskView, TaskWith, Used } from '#protocol/tasks/task-views.ts';
 import { formatExpectedStart } from '#protocol/tasks/text/format-explanation.ts';
 import { formatFailure } from '#protocol/tasks/text/format-result.ts';
 import { formatTaskName, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { findAgent, listAgents, matchAgents } from '../../core/agent-lookup.ts';
 import { collectStates, parseCount } from '../../core/arguments.ts';
-import type { Context } from '../../core/context.ts';
+import { type Context, replaceBytes, waitForFlush } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatState, paintState } from '../../format/labels.ts';
@@ -24,7 +24,9 @@ import { createTimeParser } from '../../format/times.ts';
 import { formatAllocatedMemory, getAllocation, isRevocable } from '../../tasks/allocation.ts';
 import {
   isArrayTask,
+  isPattern,
   listProjectedPages,
+  listTaskBatches,
   listTaskPages,
   type TaskFilter,
   type TaskPage,
@@ -137,36 +139,53 @@ async function printTasks(
   words: readonly string[],
   options: PsOptions,
 ): Promise<void> {
+  if (context.json) return printJsonList(context, findTasks(context, words, options));
   const { connection, coloured } = context;
-  const { clock } = connection.ports;
-  const printTable = async <Task extends Row>(
-    listPages: ListPages<Task>,
-    wideColumns: readonly Column<Task | TaskView>[] = [],
-  ) => {
-    const tasks = await findTasks(context, words, options, listPages);
-    if (tasks.length === 0) context.report(formatEmptyResult(words, options));
-    else context.print(formatTaskTable(tasks, clock.wallMs(), coloured, wideColumns));
-  };
-  if (context.json) {
-    const tasks = await findTasks(context, words, options, (filter) =>
-      listTaskPages(connection, filter),
-    );
-    const nowMs = clock.wallMs();
-    context.printJson(tasks.map((task) => ({ ...task, used: getUsage(task, nowMs) })));
-  } else if (options.output === 'wide')
-    await printTable((filter) => listProjectedPages(connection, filter, WIDE_FIELDS), WIDE_COLUMNS);
-  else await printTable((filter) => listProjectedPages(connection, filter, FIELDS));
+  const isWide = options.output === 'wide';
+  const widths: number[] = [];
+  let columns: Column<TaskView>[] | undefined;
+  for await (const { tasks, more } of findTasks(
+    context,
+    words,
+    options,
+    isWide ? WIDE_FIELDS : FIELDS,
+  )) {
+    if (tasks.length === 0) continue;
+    // The head is printed before we know the owners in later batches.
+    const hasUsers = more || tasks.some(({ owner }) => owner !== LOCAL_USER);
+    columns ??= listColumns(connection.ports.clock.wallMs(), { coloured, isWide, hasUsers });
+    context.print(formatTable(columns, tasks, isWide ? undefined : MAX_WIDTH, widths));
+  }
+  if (columns === undefined) context.report(formatEmptyResult(words, options));
 }
 
-type ListPages<Task> = (filter: TaskFilter) => AsyncIterable<TaskPage<Task>>;
+/** Prints the same text as `printJson` would for all tasks together. */
+async function printJsonList(
+  context: Context,
+  batches: AsyncIterable<TaskPage<TaskView>>,
+): Promise<void> {
+  let isEmpty = true;
+  for await (const { tasks } of batches) {
+    if (tasks.length === 0) continue;
+    const nowMs = context.connection.ports.clock.wallMs();
+    const views = tasks.map((task) => ({ ...task, used: getUsage(task, nowMs) }));
+    const items = JSON.stringify(views, replaceBytes, 2).slice('['.length, -'\n]'.length);
+    context.print((isEmpty ? '[' : ',') + items);
+    isEmpty = false;
+  }
+  context.print(isEmpty ? '[]\n' : '\n]\n');
+}
 
-/** Returns the selected tasks, oldest first. */
-async function findTasks<Task extends Row>(
+/**
+ * Yields the selected tasks, oldest first: in several batches if the selection may span the history.
+ * With `fields`, the tasks may lack all others.
+ */
+async function* findTasks(
   context: Context,
   words: readonly string[],
   options: PsOptions,
-  listPages: ListPages<Task>,
-): Promise<(Task | TaskView)[]> {
+  fields?: readonly TaskField[],
+): AsyncGenerator<TaskPage<TaskView>> {
   const { connection } = context;
   const { all, state, name, queue, agent, user, since, last, array } = options;
   const onlyActive = words.length === 0 && (all ?? since ?? last) === undefined;
@@ -178,8 +197,31 @@ async function findTasks<Task extends Row>(
     ...(user !== undefined && { owner: user }),
     ...(since !== undefined && { sinceMs: since }),
   };
-  const found: (Task | TaskView)[] = [];
-  const warnings = new Set<string>();
+  const reported = new Set<string>();
+  const warn = ({ warnings = [] }: TaskPage<unknown>) => {
+    for (const warning of warnings) {
+      if (!reported.has(warning)) context.report(`mesozoo: ${warning}`);
+      reported.add(warning);
+    }
+  };
+  const named = array === undefined ? words : [...words, array];
+  if (
+    named.length <= 1 &&
+    named.every(isPattern) &&
+    last === undefined &&
+    filter.states.some(isFinal)
+  ) {
+    const request = { ...filter, name: named[0] ?? name, fields: fields && [...fields] };
+    for await (const batch of listTaskBatches(connection, request)) {
+      warn(batch);
+      yield { ...batch, tasks: batch.tasks.sort(compareAges) };
+      await waitForFlush(context.stdout);
+    }
+    return;
+  }
+  const listPages = (request: TaskFilter) =>
+    fields ? listProjectedPages(connection, request, fields) : listTaskPages(connection, request);
+  const found: TaskView[] = [];
   const list = async (more: TaskFilter) => {
     let count = 0;
     for await (const page of listPages({
@@ -187,29 +229,27 @@ async function findTasks<Task extends Row>(
       ...more,
       ...(last && { order: 'newest', limit: Math.min(last, limits.listPage) }),
     })) {
-      found.push(...page.tasks);
-      for (const warning of page.warnings ?? []) warnings.add(warning);
+      found.push(...(page.tasks as TaskView[]));
+      warn(page);
       count += page.tasks.length;
       if (last !== undefined && count >= last) return;
     }
   };
-  const named = array === undefined ? words : [...words, array];
   if (named.length === 0) await list({});
   for (const word of named) {
-    const selection = /[*?]/.test(word) ? undefined : await selectTasks(connection, word);
+    const selection = isPattern(word) ? undefined : await selectTasks(connection, word);
     if (selection === undefined) await list({ name: word });
     else if (selection.task.array !== undefined)
       for await (const element of listElements(connection, selection, filter)) found.push(element);
     else if (filter.states.includes(selection.task.state)) found.push(selection.task);
   }
-  for (const warning of warnings) context.report(`mesozoo: ${warning}`);
   // Only several arguments can select a task twice.
   const distinct =
     named.length > 1 ? [...new Map(found.map((task) => [task.taskId, task])).values()] : found;
-  return distinct
-    .sort((a, b) => a.submittedAtMs - b.submittedAtMs || a.number - b.number)
-    .slice(-(last ?? 0));
+  yield { tasks: distinct.sort(compareAges).slice(-(last ?? 0)), more: false };
 }
+
+const compareAges = (a: Row, b: Row) => a.submittedAtMs - b.submittedAtMs || a.number - b.number;
 
 /** An agent that the master no longer lists can still be selected by its full id. */
 async function resolveAgentId(connection: Connection, agent: string): Promise<string> {
@@ -217,34 +257,26 @@ async function resolveAgentId(connection: Connection, agent: string): Promise<st
   return isListed ? (await findAgent(connection, agent)).agentId : agent;
 }
 
-function formatTaskTable<Task extends Row>(
-  tasks: readonly Task[],
+function listColumns(
   nowMs: number,
-  coloured: boolean,
-  wideColumns: readonly Column<Task>[],
-): string {
-  const isWide = wideColumns.length > 0;
+  { coloured, isWide, hasUsers }: Record<'coloured' | 'isWide' | 'hasUsers', boolean>,
+): Column<TaskWith<(typeof WIDE_FIELDS)[number]>>[] {
   const when = (isShown: boolean, ...columns: Column<Row>[]) => (isShown ? columns : []);
-  const hasUsers = tasks.some(({ owner }) => owner !== LOCAL_USER);
-  return formatTable<Task>(
-    [
-      { title: 'TASK', value: formatTaskNumber },
-      { title: 'NAME', minWidth: 8, value: formatTaskName },
-      ...when(hasUsers || isWide, { title: 'USER', minWidth: 8, value: (task) => task.owner }),
-      {
-        title: 'STATE',
-        value: (task) => formatState(task.state),
-        paint: coloured ? (text, task) => paintState(text, task.state, true) : undefined,
-      },
-      { title: 'AGENT', minWidth: 8, value: formatAgents },
-      { title: 'AGE', align: 'right', value: (task) => formatDuration(nowMs - task.submittedAtMs) },
-      { title: 'TIME', align: 'right', value: (task) => formatWallTime(task, nowMs) },
-      ...wideColumns,
-      { title: 'DETAILS', minWidth: 8, value: (task) => formatDetails(task, nowMs) },
-    ],
-    tasks,
-    isWide ? undefined : MAX_WIDTH,
-  );
+  return [
+    { title: 'TASK', value: formatTaskNumber },
+    { title: 'NAME', minWidth: 8, value: formatTaskName },
+    ...when(hasUsers || isWide, { title: 'USER', minWidth: 8, value: (task) => task.owner }),
+    {
+      title: 'STATE',
+      value: (task) => formatState(task.state),
+      paint: coloured ? (text, task) => paintState(text, task.state, true) : undefined,
+    },
+    { title: 'AGENT', minWidth: 8, value: formatAgents },
+    { title: 'AGE', align: 'right', value: (task) => formatDuration(nowMs - task.submittedAtMs) },
+    { title: 'TIME', align: 'right', value: (task) => formatWallTime(task, nowMs) },
+    ...(isWide ? WIDE_COLUMNS : []),
+    { title: 'DETAILS', minWidth: 8, value: (task) => formatDetails(task, nowMs) },
+  ];
 }
 
 /** Why the task ended, or else the progress of an array, or else its expected start or how it runs. */

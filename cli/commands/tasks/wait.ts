@@ -15,7 +15,7 @@ import { exitCodes } from '../../core/exit-codes.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
-import { findLiveTask, listTasks, resolveElements } from '../../tasks/lookup.ts';
+import { findLiveTask, listTasks, RECENT_MS, resolveElements } from '../../tasks/lookup.ts';
 import { waitForResults, waitForTasks } from '../../tasks/requests.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 
@@ -89,8 +89,13 @@ async function runWait(
 /** Throws NO_TASK or BAD_ARGUMENT. */
 async function resolveTaskIds(connection: Connection, word: string): Promise<readonly string[]> {
   if (/[*?]/.test(word)) {
-    const tasks = await listTasks(connection, { name: word });
-    if (tasks.length === 0) throw new MesozooError('NO_TASK', `No task name matches "${word}".`);
+    const [newest] = (await connection.call('task.list', { name: word, order: 'newest', limit: 1 }))
+      .tasks;
+    if (newest === undefined) throw new MesozooError('NO_TASK', `No task name matches "${word}".`);
+    const tasks = await listTasks(connection, {
+      name: word,
+      sinceMs: newest.submittedAtMs - RECENT_MS,
+    });
     return selectLatestBatch(tasks).map(({ taskId }) => taskId);
   }
   const [, arrayWord, one, range] = /^(.+)_(?:(\d+)|\[(.+)\])$/.exec(word) ?? [];

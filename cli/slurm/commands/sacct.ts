@@ -1,4 +1,5 @@
 /** sacct(1): accounting for active and ended jobs. Each job's row is followed by those of its steps. */
+import { waitForFlush } from '../../core/context.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
 import { createAccountingFields, laterAccountingFields } from '../fields/accounting-fields.ts';
 import {
@@ -14,8 +15,8 @@ import {
 } from '../fields/documents.ts';
 import { ACCOUNTING_OPTIONS, createAccountingTable } from '../formats.ts';
 import type { Options } from '../getopt.ts';
-import { Job } from '../job.ts';
-import { findJobs, parseJobIds } from '../jobs.ts';
+import { Job, readOwners } from '../job.ts';
+import { findJobBatches, parseJobIds } from '../jobs.ts';
 import {
   isNamedBy,
   type JobStep,
@@ -25,6 +26,9 @@ import {
   splitIds,
 } from '../records/job-steps.ts';
 import { explainWaiting } from '../waiting.ts';
+
+/** `--state` compares the times of an agent's clock, by which a job may start before its submission. */
+const CLOCK_SKEW_MS_MAX = 86_400_000;
 
 const formats: Readonly<Record<string, string>> = {
   usual: 'JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode',
@@ -61,14 +65,20 @@ export const sacct: SlurmCommand = {
       requested,
       options,
     );
-    const jobs = await selectJobs(call, options, requested);
-    if (options.last('batch-script', 'env-vars'))
-      return call.print(formatStoredTexts(options, jobs));
-    const steps = options.has('allocations') ? undefined : await findSteps(call, jobs);
-    if (!wantsDocument(options))
-      return call.print(table(steps ? selectRows(options, jobs, steps) : jobs));
-    const described = jobs.map((job, at) => describeAccountedJob(job, cluster, steps?.[at]));
-    call.print(await formatDocument(options, 'database', { jobs: described }));
+    const described: ReturnType<typeof describeAccountedJob>[] = [];
+    for await (const jobs of selectJobs(call, options, requested)) {
+      // These options need `--jobs`, whose jobs come in one batch.
+      if (options.last('batch-script', 'env-vars'))
+        return call.print(formatStoredTexts(options, jobs));
+      const steps = options.has('allocations') ? undefined : await findSteps(call, jobs);
+      if (wantsDocument(options))
+        for (const [at, job] of jobs.entries())
+          described.push(describeAccountedJob(job, cluster, steps?.[at]));
+      else call.print(table(steps ? selectRows(options, jobs, steps) : jobs));
+      await waitForFlush(call.platform.stdout);
+    }
+    if (wantsDocument(options))
+      call.print(await formatDocument(options, 'database', { jobs: described }));
   },
 };
 
@@ -80,34 +90,39 @@ function listRequestedFields({ platform: { env } }: SlurmContext, options: Optio
   return [...(chosen ?? []), ...(added.match(/[^,\s]+/g) ?? [])];
 }
 
-async function selectJobs(
+/** Yields the jobs in batches, because a window may have a million. */
+async function* selectJobs(
   call: SlurmContext,
   options: Options,
   requested: readonly string[],
-): Promise<Job[]> {
+): AsyncGenerator<Job[]> {
   const window = readTimeWindow(options);
   const matches = createAccountingFilter(options, window);
   const named = options.has('jobs') ? listNamed(options) : undefined;
-  const found = await findJobs(call, {
+  const query = {
     ids: named && parseJobIds(named.map(({ job }) => job)),
     names: options.list('name'),
     sinceMs: window.fromMs,
     // JobIDRaw is never a range: Snakemake looks up each element.
     expandsArrays: options.has('array') || requested.some((word) => /^jobidraw/i.test(word)),
-  });
-  const jobs = found.flatMap((job) => [
-    ...(options.has('duplicates') ? listEarlierRuns(job) : []),
-    toAccountingJob(job),
-  ]);
-  if (
-    wantsDocument(options) ||
-    options.has('reason') ||
-    requested.some((word) => /^rea/i.test(word))
-  )
-    await explainWaiting(call, jobs);
+  };
   const { owner } = await call.connect();
-  const selected = jobs.filter((job) => matches(job, owner));
-  return options.has('truncate') ? selected.map((job) => truncate(job, window)) : selected;
+  const untilMs = window.untilMs + (options.has('state') ? CLOCK_SKEW_MS_MAX : 0);
+  const hints = { owners: readOwners(options)(owner), ...(untilMs < Infinity && { untilMs }) };
+  for await (const found of findJobBatches(call, query, hints)) {
+    const jobs = found.flatMap((job) => [
+      ...(options.has('duplicates') ? listEarlierRuns(job) : []),
+      toAccountingJob(job),
+    ]);
+    if (
+      wantsDocument(options) ||
+      options.has('reason') ||
+      requested.some((word) => /^rea/i.test(word))
+    )
+      await explainWaiting(call, jobs);
+    const selected = jobs.filter((job) => matches(job, owner));
+    yield options.has('truncate') ? selected.map((job) => truncate(job, window)) : selected;
+  }
 }
 
 function listNamed(options: Options): ReturnType<typeof parseStepId>[] {

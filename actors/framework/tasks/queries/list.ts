@@ -58,8 +58,13 @@ export function* listTasks(
     const task = live?.chart.isFinal === false ? live : find(id as TaskId);
     // The record is damaged, or the history has pruned it since we selected the page.
     if (task === undefined) continue;
-    // The task may have changed since its slice. The last one stays, as the cursor of the next page.
-    if (!matches(toColumns(task)) && !(more && id === page.at(-1)!.id)) continue;
+    // The task may have changed since its slice, and the history applies `untilMs` only roughly. The
+    // last task stays, as the cursor of the next page.
+    const isMatch = matches(toColumns(task)) && !isTooLate(task, query);
+    if (!isMatch && !(more && id === page.at(-1)!.id)) {
+      yield;
+      continue;
+    }
     const view = toView(task);
     const text = JSON.stringify(view);
     bytes += Buffer.byteLength(text);
@@ -104,12 +109,16 @@ function* examineLive(taskStore: TaskStore, query: HistoryQuery): Steps<Examined
   const matches: Match[] = [];
   for (const task of tasks) {
     const columns = toColumns(task);
-    if (!isMatch(columns)) continue;
+    if (!isMatch(columns) || isTooLate(task, query)) continue;
     const { id, number, position } = columns;
     if (matches.push({ id, number, position, live: task }) === limit)
       return { matches, until: columns };
   }
   return { matches, until: tasks.length < LIVE_PER_STEP ? undefined : toColumns(tasks.at(-1)!) };
+}
+
+function isTooLate({ submittedAtMs }: Task, { untilMs }: HistoryQuery): boolean {
+  return untilMs !== undefined && submittedAtMs > untilMs;
 }
 
 /** Skips tasks that are being archived and are still in memory. */
@@ -128,10 +137,14 @@ function resolveCursor(
   taskStore: TaskStore,
   { after, order, fromNumber }: Filter,
 ): ListPosition | undefined {
-  if (fromNumber !== undefined && order !== 'newest')
-    throw new MesozooError('BAD_REQUEST', 'fromNumber: requires the order "newest"');
-  if (after === undefined)
-    return fromNumber === undefined ? undefined : { id: '', number: fromNumber + 1, position: 0 };
+  if (fromNumber !== undefined && order === 'id')
+    throw new MesozooError('BAD_REQUEST', 'fromNumber: requires the order "newest" or "oldest"');
+  if (after === undefined) {
+    if (fromNumber === undefined) return undefined;
+    return order === 'newest'
+      ? { id: '', number: fromNumber + 1, position: 0 }
+      : { id: '', number: fromNumber - 1, position: Number.MAX_SAFE_INTEGER };
+  }
   // In id order, the cursor is valid even if the task does not exist.
   if (order === 'id') return { id: after, number: 0, position: 0 };
   const last = taskStore.find(after as TaskId);

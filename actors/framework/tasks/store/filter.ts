@@ -50,6 +50,7 @@ export function createMatcher(query: HistoryQuery): (task: Columns) => boolean {
     (numbers === undefined || numbers.has(task.number)) &&
     (queue === undefined || task.queue === queue) &&
     (owner === undefined || task.owner === owner) &&
+    (query.owners === undefined || query.owners.includes(task.owner)) &&
     (agentId === undefined || task.agentId === agentId) &&
     (idPrefix === undefined || task.id.startsWith(idPrefix)) &&
     (sinceMs === undefined || task.endedAtMs >= sinceMs) &&
