@@ -28,6 +28,7 @@ import type {
 import { wrapExecHandlers } from '../ports/exec.ts';
 import type { HistoryStore } from '../ports/history-store.ts';
 import { type HostUsage, wrapHostUsage } from '../ports/host-usage.ts';
+import { wrapHttpClient } from '../ports/http-client.ts';
 import type { PipeHandlers, Processes } from '../ports/processes.ts';
 import { type ServiceProxy, wrapServiceProxy } from '../ports/service-proxy.ts';
 import { type TaskFiles, wrapTaskFiles } from '../ports/task-files.ts';
@@ -161,6 +162,7 @@ export class Host<P extends HostedPorts> {
       ...(ports.proxy && { proxy: wrapServiceProxy(ports.proxy, (call) => this.input(call)) }),
       ...(ports.tcp && { tcp: this.wrapTcp(ports.tcp) }),
       ...(ports.http && { http: this.wrapHttp(ports.http) }),
+      httpClient: ports.httpClient && wrapHttpClient(ports.httpClient, (call) => this.input(call)),
       ...(ports.processes && { processes: this.wrapProcesses(ports.processes) }),
     };
   }

@@ -15,6 +15,7 @@ import { systemClock } from '#runtime/basics/clock.ts';
 import { systemRandom } from '#runtime/basics/random.ts';
 import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
 import { connectRole } from '#runtime/nats/role-connection.ts';
+import { createHttpClient } from '#runtime/net/http/client.ts';
 import { openHttp } from '#runtime/net/http/http.ts';
 import {
   followNatsAnonymousAccess,
@@ -86,6 +87,7 @@ void runProcess({
         log,
         transport,
         http,
+        httpClient: createHttpClient(process.env),
         ...(history && { history }),
         ...(storage && { storage }),
       },

@@ -14,6 +14,7 @@ import { frameworkMachine } from '../scheduling/framework.ts';
 import { hostMachine } from '../scheduling/host.ts';
 import { launchMachine } from '../scheduling/launch.ts';
 import { masterMachine } from '../scheduling/master.ts';
+import { receiverMachine } from '../scheduling/receiver.ts';
 import { retentionMachine } from '../scheduling/retention.ts';
 import { subscriptionMachine } from '../scheduling/subscription.ts';
 import { taskMachine } from '../scheduling/task.ts';
@@ -177,6 +178,19 @@ export const charts: readonly Chart[] = [
       ELECTED: 'the master is the leader, and has applied its predecessor’s last receipts',
       DEPOSED: 'the leadership has ended',
       STOPPED: 'the process stops',
+    },
+    inputs: [undefined],
+  },
+  {
+    name: 'receiver',
+    directory: 'scheduling',
+    machine: receiverMachine,
+    purpose: 'The leading master’s requests to the webhook or to the heartbeat URL.',
+    events: {
+      REQUEST_SENT: 'changes of the problems, or a heartbeat, are due',
+      ACCEPTED: 'the response has a 2xx status',
+      FAILED: 'it has another status, or none has arrived in time',
+      URL_REMOVED: 'an operator has removed or replaced the URL',
     },
     inputs: [undefined],
   },

@@ -12,6 +12,7 @@ export const actorKinds = [
   'quiescence',
   'master',
   'retention',
+  'receiver',
   'agent',
   'agent-status',
   'framework',

@@ -45,6 +45,10 @@ const hasKey = ({ idempotencyKey }: { readonly idempotencyKey?: string }) =>
 const repeatable: {
   readonly [Name in CallName]?: true | ((request: CallRequest<Name>) => boolean);
 } = {
+  'alert.get': true,
+  'alert.mute': true,
+  'alert.set': true,
+  'alert.unmute': true,
   'cluster.agents': true,
   'cluster.drain': true,
   'cluster.frameworks': true,

@@ -6,6 +6,7 @@ import type { z } from 'zod';
 import { taskRelayEndpoints } from '../agents/task-relay-api.ts';
 import { agentLoginEndpoints, userEndpoints } from '../auth/user-api.ts';
 import { agentEndpoints } from '../cluster/agent-api.ts';
+import { alertEndpoints } from '../cluster/alert-api.ts';
 import { clusterEndpoints } from '../cluster/cluster-api.ts';
 import { hostEndpoints } from '../cluster/host-api.ts';
 import { overviewEndpoints } from '../cluster/overview-api.ts';
@@ -26,6 +27,7 @@ export const masterEndpoints = {
   ...clusterEndpoints,
   ...agentEndpoints,
   ...overviewEndpoints,
+  ...alertEndpoints,
   ...roleEndpoints,
   ...policyEndpoints,
   ...volumeEndpoints,

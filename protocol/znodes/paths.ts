@@ -24,6 +24,10 @@ export const treePaths = {
   backfill: '/mesozoo/backfill',
   /** The hosts on which tasks have failed that then succeeded elsewhere. Created on first use. */
   suspectHosts: '/mesozoo/suspect-hosts',
+  /** The sealed URLs of the webhook and the heartbeat, and the mutes. Created on first use. */
+  alerts: '/mesozoo/alerts',
+  /** Since when each problem exists, and whether it was posted. Created on first use. */
+  problems: '/mesozoo/problems',
   /** The users' fair-share usage. Created on first use. */
   fairShare: '/mesozoo/fair-share',
   /** Users, their permissions and the audit log. Each is created on first use. */

@@ -35,6 +35,7 @@ const kindOrder = [
   'quiescence',
   'master',
   'retention',
+  'receiver',
   'agent',
   'agent-status',
   'framework',

@@ -6,6 +6,7 @@
  * This does not replace fencing, which also stops a leader that does not know that it is deposed.
  */
 import type { Clock, Ports, Subscription, Transport } from '../../ports/actor.ts';
+import { wrapHttpClient } from '../../ports/http-client.ts';
 import type { Inspection, InspectionRegistration } from '../../ports/inspection.ts';
 import { overrideTransport } from '../../shared/transport-override.ts';
 import type { CoordClient } from '../contract.ts';
@@ -25,6 +26,8 @@ export class LeadershipScope {
       random: ports.random,
       log: ports.log,
       ownProcess: ports.ownProcess,
+      httpClient:
+        ports.httpClient && wrapHttpClient(ports.httpClient, (call) => this.guard(call)()),
     };
     this.client = this.wrapClient(client);
   }

@@ -69,4 +69,5 @@ export function tickKernel(kernel: Kernel): void {
   kernel.offerBackoff.tick();
   kernel.backfillStore.tick();
   kernel.usageStore.tick();
+  kernel.alerts.tick();
 }

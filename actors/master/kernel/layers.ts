@@ -19,6 +19,7 @@ import { HostFailureTracker } from '../agents/host-failures.ts';
 import { AgentInbox } from '../agents/inbox.ts';
 import { LivenessMonitor } from '../agents/liveness.ts';
 import { RegistrationHandler } from '../agents/registration.ts';
+import { Alerts } from '../alerts/alerts.ts';
 import { AuditLog } from '../auth/audit-log.ts';
 import type { SecretReplica } from '../auth/secrets/replica.ts';
 import { SecretManager } from '../auth/secrets/secret-manager.ts';
@@ -131,6 +132,7 @@ export function createBaseLayer(deps: KernelDeps) {
     random,
     transport,
     inspection: ports.inspection,
+    httpClient: ports.httpClient,
     log,
     client,
     options,
@@ -319,6 +321,7 @@ export function addOperatorLayer(below: ReturnType<typeof addFrameworkLayer>) {
       policy: { policy: allocator.policyName, strict: allocator.isStrict },
     }),
     usageStore: new UsageStore(below),
+    alerts: new Alerts(below),
     agentController,
     maintenanceController: new MaintenanceController({ ...below, agentController }),
     volumeController: new VolumeController(below),

@@ -170,6 +170,7 @@ export class Leadership implements ServingLeadership {
         this.kernel.schedule,
         this.kernel.hosts,
         this.kernel.suspects,
+        this.kernel.alerts,
         this.kernel.backfillStore,
         // After the operators, whose half-life applies to the stored usage.
         this.kernel.usageStore,
@@ -324,6 +325,7 @@ export class Leadership implements ServingLeadership {
       kernel.schedule.takeChanges(this.acl),
       kernel.hosts.takeChanges(this.acl),
       kernel.suspects.takeChanges(this.acl),
+      kernel.alerts.takeChanges(this.acl),
       kernel.backfillStore.takeChanges(this.acl),
       kernel.usageStore.takeChanges(this.acl),
       kernel.ledger.reservations.takeChanges(this.acl),

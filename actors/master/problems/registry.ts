@@ -38,7 +38,7 @@ export class ProblemRegistry implements ProblemSources {
   }
 }
 
-function compareSeverity(a: Problem, b: Problem): number {
+export function compareSeverity(a: Problem, b: Problem): number {
   return severities.indexOf(a.severity) - severities.indexOf(b.severity);
 }
 

@@ -25,6 +25,7 @@ import { formatNumber, formatPairs, formatPercent, formatTable } from '../../for
 import { formatMessage, formatState as formatServiceState } from '../../services/format.ts';
 import { type ClusterAlert, listAlerts } from '../../services/health.ts';
 import { defineHistory } from '../tasks/history.ts';
+import { addAlertCommands } from './alerts.ts';
 import { formatHosts } from './host.ts';
 import { formatLogFailure, queryProcesses } from './process-query.ts';
 
@@ -57,6 +58,7 @@ Examples:
   mesozoo status --json | jq .state.agents`,
     );
   defineHistory(command.command('history'), deps);
+  addAlertCommands(command, deps);
   setAction(deps, command, async (context) => {
     const reading = readHealth(context.connection, TIMEOUT_MS);
     // Only a process that cannot write its log answers this query. Usually none does, so the query

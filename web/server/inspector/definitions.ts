@@ -17,6 +17,7 @@ import { frameworkMachine } from '../../../machines/scheduling/framework.ts';
 import { hostMachine } from '../../../machines/scheduling/host.ts';
 import { launchMachine } from '../../../machines/scheduling/launch.ts';
 import { masterMachine } from '../../../machines/scheduling/master.ts';
+import { receiverMachine } from '../../../machines/scheduling/receiver.ts';
 import { retentionMachine } from '../../../machines/scheduling/retention.ts';
 import { taskMachine } from '../../../machines/scheduling/task.ts';
 import { deploymentMachine } from '../../../machines/services/deployment.ts';
@@ -31,6 +32,7 @@ const machines: Readonly<Record<ActorKind, AnyStateMachine>> = {
   quiescence: quiescenceMachine,
   master: masterMachine,
   retention: retentionMachine,
+  receiver: receiverMachine,
   agent: agentMachine,
   'agent-status': agentStatusMachine,
   framework: frameworkMachine,

@@ -38,6 +38,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
   return {
     // `task.submit` and the other task endpoints: actors/framework/tasks/api/handlers.ts.
     ...tasks.handlers,
+    ...kernel.alerts.handlers,
     ...createRoleHandlers(kernel.operators),
     ...createAgentHandlers(kernel.agentController),
     ...createVolumeHandlers(kernel.volumeController, tasks),
