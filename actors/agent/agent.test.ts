@@ -184,7 +184,7 @@ describe('sandboxes', () => {
     }
     world.run(2000);
     expect(world.processes.removed).toEqual(['a.1']);
-    world.run(70_000);
+    world.run(130_000);
     expect(world.processes.removed).toEqual(['a.1', 'b.1', 'c.1']);
   });
 
@@ -202,14 +202,14 @@ describe('sandboxes', () => {
     expect(world.processes.removed.toSorted()).toEqual(['a.1', 'c.1']);
   });
 
-  it('of attempts that ended before a restart are aged from the restart', () => {
+  it('of attempts that ended before a restart are aged from the restart if their files tell no time', () => {
     const world = AgentWorld.registered({ timing: { sandboxRetentionMs: 60_000 } });
     world.launch('a.1');
     world.processes.end('a.1', exited(0));
     world.run(2000);
     world.restart();
     expect(world.processes.removed).toEqual([]);
-    world.run(70_000);
+    world.run(130_000);
     expect(world.processes.removed).toEqual(['a.1']);
   });
 });

@@ -18,7 +18,7 @@ import type { Actor, Logger } from '../ports/actor.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import type { MetricFamily } from '../shared/prometheus.ts';
 import { startHttpServer } from './api/server.ts';
-import { hasUris } from './attempts/attempt-files.ts';
+import { hasUris, isTaskRequest } from './attempts/attempt-files.ts';
 import { AttemptHooks, type AttemptHooksDeps } from './attempts/attempt-hooks.ts';
 import { AttemptManager } from './attempts/attempt-manager.ts';
 import {
@@ -51,7 +51,7 @@ import type { AgentPorts } from './model/ports.ts';
 import { DeviceAllocator } from './resources/device-allocator.ts';
 import { Lender } from './resources/lender.ts';
 import { buildAgentMetrics } from './resources/metrics.ts';
-import { SandboxGarbageCollector } from './resources/sandbox-gc.ts';
+import { DirectoryCollector, SandboxGarbageCollector } from './resources/sandbox-gc.ts';
 import { CatalogReplica } from './services/catalog-replica.ts';
 import { buildProxyMetrics } from './services/proxy-metrics.ts';
 import { StatusUpdateManager } from './status-updates/status-update-manager.ts';
@@ -66,6 +66,7 @@ export class AgentActor implements Actor {
   private readonly updates: StatusUpdateManager;
   private readonly attempts: AttemptManager;
   private readonly sandboxes: SandboxGarbageCollector;
+  private readonly artifacts: DirectoryCollector | undefined;
   private readonly housekeeping: Housekeeping;
   private readonly lender: Lender;
   private readonly access: TaskAccess;
@@ -113,8 +114,8 @@ export class AgentActor implements Actor {
       ),
       noop: noopExecutor,
     };
-    this.sandboxes = new SandboxGarbageCollector(processes, clock, {
-      retentionMs: this.timing.sandboxRetentionMs,
+    this.artifacts = ports.files?.artifacts && new DirectoryCollector(ports.files.artifacts, ports);
+    this.sandboxes = new SandboxGarbageCollector(processes, ports, {
       countMax: this.timing.sandboxesKept,
       bytesMax: this.timing.sandboxBytesMax,
     });
@@ -146,6 +147,8 @@ export class AgentActor implements Actor {
       onChanged: () => this.presence.changed(),
       onEnded: (attempt, status) => {
         this.devices.monitor.onEnded(attempt, status);
+        const declared = attempt.task?.info.command?.artifacts;
+        if (declared && isTaskRequest(attempt)) this.artifacts?.keep(declared.submission);
         this.housekeeping.onEnded(attempt, status);
         this.access.history.ended(attempt, status);
         this.access.consoles.attemptEnded(attempt.attemptId, status);
@@ -216,6 +219,10 @@ export class AgentActor implements Actor {
       registration,
       journal: this.journal,
       sandboxes: this.sandboxes,
+      artifacts: this.artifacts,
+      subjects: this.subjects,
+      seal,
+      keptMs: timing.sandboxRetentionMs,
       uptimeRecord: options.uptimeRecord,
       intervalMs: this.timing.usageIntervalMs,
     });
@@ -245,6 +252,7 @@ export class AgentActor implements Actor {
     // A sandbox that no recovered attempt uses belongs to an attempt that has ended, or to one
     // whose journal is lost. The processes of the second kind may still run.
     this.sandboxes.adopt((sandbox) => this.replayed?.attempts.has(sandbox as AttemptId) === true);
+    this.artifacts?.adopt();
     this.sandboxes.killOrphans(this.log);
     // A newcomer's data directory was last used under another boot or path, so it may be a copy
     // whose original still runs with the same agent id. Both would answer requests for files, so a

@@ -4,7 +4,7 @@
  */
 
 import { msUntilAlignedTick } from '../core/timer-coalescing.ts';
-import type { Clock, Logger, Timer } from '../ports/actor.ts';
+import type { Timer } from '../ports/actor.ts';
 import type { Processes } from '../ports/processes.ts';
 import type { TaskFiles } from '../ports/task-files.ts';
 import type { AttemptManager } from './attempts/attempt-manager.ts';
@@ -16,12 +16,11 @@ import type { Status } from './model/status.ts';
 import { DiskLimitEnforcer } from './resources/disk-limits.ts';
 import type { HostMonitor } from './resources/host-monitor.ts';
 import type { Lender } from './resources/lender.ts';
+import { Retention, type RetentionDeps } from './resources/retention.ts';
 import type { SandboxGarbageCollector } from './resources/sandbox-gc.ts';
 import { UsageMonitor, type UsageReport } from './resources/usage-monitor.ts';
 
-export interface HousekeepingDeps {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface HousekeepingDeps extends RetentionDeps {
   readonly processes: Processes;
   readonly files?: TaskFiles | undefined;
   readonly journal: Journal;
@@ -48,6 +47,7 @@ export class Housekeeping {
   private readonly deps: HousekeepingDeps;
   private readonly monitor: UsageMonitor;
   private readonly diskLimits: DiskLimitEnforcer;
+  private readonly retention: Retention;
   private timer: Timer | undefined;
   /**
    * Set while the agent lends unused cpus to revocable tasks, or has done so recently. Usage is
@@ -61,6 +61,7 @@ export class Housekeeping {
   constructor(deps: HousekeepingDeps) {
     const { clock, processes, attempts } = deps;
     this.deps = deps;
+    this.retention = new Retention(deps);
     this.monitor = new UsageMonitor(clock, attempts.runner);
     this.diskLimits = new DiskLimitEnforcer(processes, clock, attempts);
   }
@@ -108,7 +109,9 @@ export class Housekeeping {
     journal.commit(true);
     sandboxes.killOrphans(log);
     sandboxes.collect();
-    sandboxes.reclaimDisk(files?.reclaimDisk() ?? 0, log);
+    this.deps.artifacts?.checkAdopted();
+    this.retention.reclaimDisk(files?.reclaimDisk() ?? 0);
+    this.retention.askIfDue();
   }
 
   private sampleUsage(): void {

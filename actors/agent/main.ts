@@ -57,6 +57,7 @@ import { runProcess } from '#runtime/process/run.ts';
 import { version } from '#runtime/process/version.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
 import { ProxyClient } from '#runtime/proxy/proxy-client.ts';
+import { openTrustedClock } from '#runtime/storage/clock-file.ts';
 import { lockDataDirectory, readIncarnation } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
 import { makeTraversable } from '#runtime/storage/traversable.ts';
@@ -196,7 +197,9 @@ void runProcess({
     const bindAddress = isLocalIp(ip) ? ip : await findLocalIp(config.httpHost, advertisedName);
     const nodeName = await chooseNodeName({ ...config, ip });
     const identity = { name: config.name ?? config.hostname, clusterId: config.clusterId, digest };
+    const trusted = openTrustedClock(config.data, log);
     const common = {
+      trustedClock: trusted.clock,
       clock: systemClock,
       random: systemRandom,
       log,
@@ -334,7 +337,7 @@ void runProcess({
         if (stop.tasks !== 'keep') await processes.networks.retain([]);
         // A shared proxy is stopped by the supervisor, after all of its agents.
         if (stop.tasks !== 'keep' && !config.proxyDirectory) await stopProxy(proxyDirectory);
-        await Promise.all([connected.drain(), storage.close()]);
+        await Promise.all([connected.drain(), storage.close(), trusted.close()]);
         if (actor?.shutdownReport) writeShutdownReport(config.data, actor.shutdownReport);
         unlock();
       },

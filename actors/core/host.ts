@@ -373,6 +373,7 @@ export class Host<P extends HostedPorts> {
         processes.connect(account, port, this.wrapPipe(handlers)),
       probeDirectory: (request, seen) =>
         processes.probeDirectory(request, (found) => this.input(() => seen(found))),
+      readSandboxEndMs: (sandbox) => processes.readSandboxEndMs?.(sandbox),
       listSandboxes: () => processes.listSandboxes(),
       measureSandboxes: (sandboxes, measured) =>
         processes.measureSandboxes(sandboxes, (bytes) => this.input(() => measured(bytes))),

@@ -30,6 +30,7 @@ import { runProcess } from '#runtime/process/run.ts';
 import { writeSessionFile } from '#runtime/process/session-file.ts';
 import { countBuffersWithHeap, reduceMajorGcFrequency } from '#runtime/process/v8-flags.ts';
 import { version } from '#runtime/process/version.ts';
+import { openTrustedClock } from '#runtime/storage/clock-file.ts';
 import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
 import { SqliteHistory } from '#runtime/storage/history/store.ts';
@@ -55,6 +56,7 @@ void runProcess({
     const { history: directory, historyMib = directory === undefined ? 32 : 1024 } = config;
     const unlock = directory === undefined ? undefined : await lockDirectory(directory);
     const history = directory === undefined ? undefined : new SqliteHistory(directory, log);
+    const trusted = directory === undefined ? undefined : openTrustedClock(directory, log);
     const storage =
       directory === undefined ? undefined : openFileStorage(join(directory, 'secrets'));
     if (history === undefined) log.warn('history is kept in memory only: give --history DIR');
@@ -88,6 +90,7 @@ void runProcess({
         transport,
         http,
         httpClient: createHttpClient(process.env),
+        trustedClock: trusted?.clock,
         ...(history && { history }),
         ...(storage && { storage }),
       },
@@ -160,7 +163,12 @@ void runProcess({
         /^(contending|elected\.(recovering|leading\.serving))$/.test(actor.state()),
       async close() {
         http.close();
-        await Promise.all([connected.drain(), history?.close(), storage?.close()]);
+        await Promise.all([
+          connected.drain(),
+          history?.close(),
+          storage?.close(),
+          trusted?.close(),
+        ]);
         unlock?.();
       },
     };

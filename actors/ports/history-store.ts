@@ -2,6 +2,7 @@
  * The port to one master's replica of the task history: completed tasks that were removed from the
  * znode tree (decision 29).
  */
+import type { NumberRanges } from '#protocol/tasks/in-use.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { SaveCallback } from './actor.ts';
 
@@ -92,6 +93,7 @@ export interface HistoryQuery {
 export interface HistoryChange {
   readonly records: readonly HistoryRecord[];
   readonly watermark?: Watermark | undefined;
+  readonly inUse?: NumberRanges | undefined;
   readonly nowMs: number;
   readonly oldestMs: number;
   readonly bytesMax: number;

@@ -307,6 +307,8 @@ export interface Processes {
   probeDirectory(request: ProbeRequest, done: (answer: ProbeAnswer) => void): void;
   /** Lists the sandboxes, oldest first as far as that is known. */
   listSandboxes(): readonly string[];
+  /** Returns the wall time at which the sandbox's attempt has ended, as far as its files tell. */
+  readSandboxEndMs?(sandbox: string): number | undefined;
   /**
    * Measures the disk usage of each sandbox, omitting those that cannot be measured. `measured` is
    * called once.

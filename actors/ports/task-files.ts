@@ -60,6 +60,17 @@ export interface OutputRotation {
   read(attemptId: string, stream: 'stdout' | 'stderr', offset: number): void;
 }
 
+/** Directories that ended attempts have left, for their garbage collection. */
+export interface KeptDirectories {
+  /** Returns the names, oldest first. */
+  list(): readonly string[];
+  /** Returns the wall time of the last write, if it is known. */
+  readEndMs(name: string): number | undefined;
+  /** Calls `done` asynchronously with the sizes in bytes. */
+  measure(names: readonly string[], done: (sizes: ReadonlyMap<string, number>) => void): void;
+  remove(name: string): void;
+}
+
 /** Each `done` is called once, asynchronously. Failures are messages for the task's submitter. */
 export interface TaskFiles {
   /**
@@ -90,6 +101,8 @@ export interface TaskFiles {
    * Evicts cached downloads if disk space is low. Returns how many bytes still have to be freed.
    */
   reclaimDisk(): number;
+  /** Named by `DeclaredArtifacts.submission`. */
+  readonly artifacts?: KeptDirectories | undefined;
   readonly rotation: OutputRotation;
   readonly sandboxes: SandboxFiles;
 }
@@ -102,6 +115,11 @@ export function wrapTaskFiles(files: TaskFiles, input: (call: () => void) => voi
     fetch: (place, done) => files.fetch(place, (result) => input(() => done(result))),
     fetchUris: (fetch, done) => files.fetchUris(fetch, (failure) => input(() => done(failure))),
     reclaimDisk: () => files.reclaimDisk(),
+    artifacts: files.artifacts && {
+      ...files.artifacts,
+      measure: (names, done) =>
+        files.artifacts!.measure(names, (sizes) => input(() => done(sizes))),
+    },
     rotation: files.rotation,
     sandboxes: wrapSandboxFiles(files.sandboxes, input),
     finalize: (exit, done) => files.finalize(exit, (failure) => input(() => done(failure))),

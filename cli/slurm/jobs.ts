@@ -171,8 +171,14 @@ async function collectJobs<Task extends JobTask>(
         array: task.taskId,
         ...(sinceMs === undefined && LIVE),
       });
+      const evicted = sinceMs === undefined ? 0 : countEvicted(task, elements);
+      if (evicted > 0)
+        call.report(
+          `warning: the history no longer has ${evicted} of the elements of job ${task.number}, so the state of those without a row is unknown`,
+        );
+      // An element without a record looks like one that was cancelled before its creation.
       for (const row of expandArray(task, elements, isSelected, query.expandsArrays === true))
-        jobs.push(row);
+        if (evicted === 0 || row.task !== task || !row.hasEnded) jobs.push(row);
     } else if (ranges?.includes(undefined) !== false) jobs.push(job);
   }
   // A row of elements that were cancelled before their creation has the end of its array, and so
@@ -180,6 +186,20 @@ async function collectJobs<Task extends JobTask>(
   return jobs.filter(
     ({ hasEnded, endMs }) => !hasEnded || (sinceMs !== undefined && (endMs ?? sinceMs) >= sinceMs),
   );
+}
+
+/**
+ * Returns how many elements have finished or failed, and are not among `listed`.
+ */
+function countEvicted({ array }: TaskView, listed: readonly TaskView[]): number {
+  const { finished, failures = 0 } = array!;
+  const hasResult = (task: TaskView) =>
+    task.state === 'TASK_FINISHED' ||
+    (isFinal(task.state) &&
+      task.attempts > 0 &&
+      !task.killRequested &&
+      task.reason !== 'REASON_TASK_KILLED');
+  return Math.max(0, finished + failures - listed.filter(hasResult).length);
 }
 
 /**

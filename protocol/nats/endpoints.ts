@@ -2,8 +2,10 @@
  * All NATS endpoints of the leading master, keyed by subject without the cluster name. To add one, add a row to the table
  * of its area (see protocol/core/endpoint.ts); the compiler then requires its handler.
  */
+
 import type { z } from 'zod';
 import { taskRelayEndpoints } from '../agents/task-relay-api.ts';
+import { useEndpoints } from '../agents/use-api.ts';
 import { agentLoginEndpoints, userEndpoints } from '../auth/user-api.ts';
 import { agentEndpoints } from '../cluster/agent-api.ts';
 import { alertEndpoints } from '../cluster/alert-api.ts';
@@ -37,6 +39,7 @@ export const masterEndpoints = {
   ...agentInputEndpoints,
   ...agentLoginEndpoints,
   ...taskRelayEndpoints,
+  ...useEndpoints,
 };
 
 export type EndpointName = keyof typeof masterEndpoints;

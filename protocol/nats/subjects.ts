@@ -225,7 +225,8 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
       host === undefined ? `${cluster}.agent.request.leader` : `${fromHost(host)}.seek`,
     relayFromHost: (host: string, subject: string) => `${fromHost(host)}.pass.${subject}`,
     leaderAnnouncement: () => `${cluster}.agent.all`,
-    agentRequest: (name: 'inputs' | 'login' | 'task' | '*') => `${cluster}.agent.request.${name}`,
+    agentRequest: (name: 'inputs' | 'login' | 'task' | 'use' | '*') =>
+      `${cluster}.agent.request.${name}`,
     supervisors: (which: 'any' | 'all' | 'heard' | 'unheard') => `${cluster}.supervisors.${which}`,
     /** Where a coord or master meets another with its identity (decision 137). */
     coordClaim: (member: MemberId) => `${cluster}.quorum.member.${member}-claim`,

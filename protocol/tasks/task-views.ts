@@ -107,6 +107,8 @@ export interface ArrayView {
   /** The positions, from 0, of elements that were created ahead of their turn: `149,200-209`. */
   readonly earlyPositions?: string;
   readonly unsuccessfulIndices?: string;
+  /** The unsuccessful elements that count for `maxFails`: they have run, and were not killed. */
+  readonly failures?: number;
   /** No further element starts until the array is released. */
   readonly held?: boolean;
   /** The total CPU time and the highest peak memory of the ended elements. */

@@ -50,6 +50,8 @@ export const treePaths = {
   reservations: '/mesozoo/reservations',
   /** Metadata about tasks that have moved from the tree to the history. Created on first use. */
   history: '/mesozoo/history',
+  /** When tasks were last in use. Created on first use. */
+  uses: '/mesozoo/uses',
   /** Which leader has numbered which ends of tasks. Created on first use. */
   endTerms: '/mesozoo/end-terms',
   /** Receipts of the latest task requests. Created when the cluster first has a standby master. */

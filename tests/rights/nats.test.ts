@@ -168,7 +168,12 @@ const rows: readonly Row[] = [
 ];
 
 /** Endpoints for agents, which cannot be reached through a user's subjects. See also own-job.test.ts. */
-const agentEndpoints = ['agent.request.inputs', 'agent.request.login', 'agent.request.task'];
+const agentEndpoints = [
+  'agent.request.inputs',
+  'agent.request.login',
+  'agent.request.task',
+  'agent.request.use',
+];
 
 test('every endpoint of the master has a rule', () => {
   expect(new Set([...rows.map(([name]) => name), ...agentEndpoints])).toEqual(new Set(routes));

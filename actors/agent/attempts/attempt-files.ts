@@ -121,6 +121,6 @@ function findEndCauses(attempt: Attempt, { memoryKill }: Status): EndCauses | un
 }
 
 /** Only submitted tasks may use artifacts. Another framework could name another user's files. */
-function isTaskRequest({ attemptId, task }: Attempt): boolean {
+export function isTaskRequest({ attemptId, task }: Attempt): boolean {
   return task!.info.task_id.value === attemptId;
 }

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { NOTHING } from '#protocol/resources/resources.ts';
-import type { Logger } from '../../ports/actor.ts';
 import { AgentWorld } from '../testing/world.ts';
 import { SandboxGarbageCollector } from './sandbox-gc.ts';
 
@@ -25,12 +24,14 @@ it('an attempt is killed when its sandbox exceeds its disk allocation', () => {
 it('under disk pressure large sandboxes are removed first, no more than needed, and none that is being read', () => {
   const world = AgentWorld.registered();
   const { processes, clock } = world;
-  const log = { warn: () => undefined } as unknown as Logger;
-  const sandboxes = new SandboxGarbageCollector(processes, clock, {
-    retentionMs: 1e9,
-    countMax: 9,
-    bytesMax: 1e9,
-  });
+  const sandboxes = new SandboxGarbageCollector(
+    processes,
+    { clock },
+    {
+      countMax: 9,
+      bytesMax: 1e9,
+    },
+  );
   for (const [name, bytes] of Object.entries({ small: 1, read: MIB, old: MIB, young: MIB })) {
     processes.sandboxBytes.set(name, bytes);
     sandboxes.keep(name);
@@ -38,9 +39,9 @@ it('under disk pressure large sandboxes are removed first, no more than needed, 
   sandboxes.collect();
   world.run(6000);
   sandboxes.markRead('read');
-  sandboxes.reclaimDisk(MIB, log);
+  sandboxes.evict(MIB, false);
   expect(processes.removed).toEqual(['old']);
   world.run(600_000);
-  sandboxes.reclaimDisk(9 * MIB, log);
+  sandboxes.evict(9 * MIB, false);
   expect(processes.removed).toEqual(['old', 'read', 'young', 'small']);
 });

@@ -1,14 +1,18 @@
 /**
- * Sandbox garbage collection. The sandboxes of ended attempts are kept for their output, within
- * limits on age, size and count and while the disk has space. The oldest are removed first.
+ * Garbage collection of what ended attempts leave behind: sandboxes, which hold the output, and
+ * artifacts. They are kept within limits on age, size and count, and while the disk has space. The
+ * oldest go first, and those in use last. retention.ts supplies what the leader knows.
  */
-import type { Clock, Logger } from '../../ports/actor.ts';
+import { includesNumber, parseSubmission, type UseReply } from '#protocol/tasks/in-use.ts';
+import { getTrustedClock } from '../../core/retention-clock.ts';
+import type { Clock, Logger, Ports, TrustedClock } from '../../ports/actor.ts';
 import type { Processes } from '../../ports/processes.ts';
+import type { KeptDirectories } from '../../ports/task-files.ts';
 
 /** Per second. More than the attempts that an agent can end in that time. */
 const REMOVED_AT_ONCE = 500;
 const CHECKED_AT_ONCE = 1000;
-/** Each measurement spawns a process, so it covers many sandboxes. */
+/** Each measurement spawns a process, so it covers many directories. */
 const MEASURED_AT_ONCE = 1000;
 const MEASURE_MS = 10_000;
 /**
@@ -17,62 +21,176 @@ const MEASURE_MS = 10_000;
  */
 const MIN_RETENTION_MS = 600_000;
 /**
- * The minimum retention under disk pressure, since the attempt ended or its output was last read.
+ * A sandbox's minimum retention under disk pressure, since the attempt ended or its output was last
+ * read.
  */
 const LOW_DISK_RETENTION_MS = 5_000;
 /**
- * Smaller sandboxes free little space and may explain a failure, so they keep the normal minimum
- * retention.
+ * Smaller directories free little space and may explain a failure. Under disk pressure they keep the
+ * normal minimum retention, and stay while they are in use.
  */
 const LARGE_BYTES = 1024 * 1024;
-/** Removal takes some time to free the space. */
-const RECLAIM_PAUSE_MS = 5_000;
 
-export interface SandboxRetention {
-  readonly retentionMs: number;
+interface Kept {
+  /** The task's number; undefined for another framework's task. */
+  readonly number: number | undefined;
+  /** The wall time from which its age counts. */
+  endedAtMs: number;
+  /** The uptime at which this process has learned of it. */
+  readonly atMs: number;
+  /** The uptime at its last reading. */
+  readAtMs?: number;
+  bytes: number;
+  /** True until a leader says that no live work refers to it. */
+  isInUse: boolean;
+}
+
+type Clocks = Pick<Ports, 'clock' | 'trustedClock'>;
+
+export class DirectoryCollector {
+  protected readonly clock: Clock;
+  /** Oldest first. */
+  protected readonly ended = new Map<string, Kept>();
+  protected readonly unmeasured = new Set<string>();
+  protected bytes = 0;
+  protected readonly lowDiskRetentionMs: number = MIN_RETENTION_MS;
+  private readonly directories: KeptDirectories;
+  private readonly trustedClock: TrustedClock;
+  private unchecked: string[] = [];
+  private measureAtMs = 0;
+
+  constructor(directories: KeptDirectories, ports: Clocks) {
+    this.directories = directories;
+    this.clock = ports.clock;
+    this.trustedClock = getTrustedClock(ports);
+  }
+
+  /** Adopts the directories of a previous agent process. They count as new until `checkAdopted`. */
+  adopt(isRunning?: (name: string) => boolean): void {
+    this.unchecked = this.directories.list().filter((name) => !isRunning?.(name));
+    const times = [this.trustedClock.stampMs(), this.clock.uptimeMs()] as const;
+    for (const name of this.unchecked) this.keep(name, ...times);
+  }
+
+  /**
+   * Reads the ages of one batch of adopted directories, and returns their names. It begins with the
+   * newest, and a week of sandboxes at once would delay the start.
+   */
+  checkAdopted(): readonly string[] {
+    const names = this.unchecked.splice(-CHECKED_AT_ONCE);
+    for (const name of names) {
+      const [kept, writtenAtMs] = [this.ended.get(name), this.directories.readEndMs(name)];
+      if (kept === undefined || writtenAtMs === undefined) continue;
+      // The clock may have been wrong then, but the task has ended between its submission and now.
+      const submittedAtMs = parseSubmission(name)?.atMs ?? 0;
+      kept.endedAtMs = Math.min(kept.endedAtMs, Math.max(writtenAtMs, submittedAtMs));
+    }
+    return names;
+  }
+
+  keep(name: string, endedAtMs = this.trustedClock.stampMs(), atMs = this.clock.uptimeMs()): void {
+    this.forget(name);
+    const number = parseSubmission(name)?.number;
+    this.ended.set(name, { number, endedAtMs, atMs, bytes: 0, isInUse: number !== undefined });
+    this.unmeasured.add(name);
+  }
+
+  /** Removes what has ended before `oldestMs` and is unused. Returns whether more is due. */
+  expire(oldestMs: number, { inUse, live }: Pick<UseReply, 'inUse' | 'live'>): boolean {
+    let due = 0;
+    for (const [name, kept] of this.ended) {
+      const { number = -1, endedAtMs } = kept;
+      kept.isInUse = includesNumber(live, number);
+      if (endedAtMs >= oldestMs || includesNumber(inUse, number)) continue;
+      if (++due <= REMOVED_AT_ONCE) this.remove(name);
+    }
+    return due > REMOVED_AT_ONCE;
+  }
+
+  /** Removes up to `missingBytes` of either the unused directories or the others, and names them. */
+  evict(missingBytes: number, isInUse: boolean): string[] {
+    this.measure();
+    const targetBytes = this.bytes - missingBytes;
+    const removed: string[] = [];
+    for (const name of this.listDispensable(isInUse)) {
+      this.remove(name);
+      if (removed.push(name) === REMOVED_AT_ONCE || this.bytes <= targetBytes) break;
+    }
+    return removed;
+  }
+
+  /** Yields the directories that may be removed early, large ones first. */
+  private *listDispensable(isInUse: boolean): Generator<string> {
+    const nowMs = this.clock.uptimeMs();
+    const isIdle = (kept: Kept, forMs: number) =>
+      kept.isInUse === isInUse && nowMs - (kept.readAtMs ?? kept.atMs) > forMs;
+    for (const [name, kept] of this.ended)
+      if (kept.bytes >= LARGE_BYTES && isIdle(kept, this.lowDiskRetentionMs)) yield name;
+    if (isInUse) return;
+    for (const [name, kept] of this.ended) if (isIdle(kept, MIN_RETENTION_MS)) yield name;
+  }
+
+  protected measure(): void {
+    if (this.clock.monotonicMs() < this.measureAtMs || this.unmeasured.size === 0) return;
+    const names = [...this.unmeasured].slice(0, MEASURED_AT_ONCE);
+    // No other measurement begins until this one has answered.
+    this.measureAtMs = Number.POSITIVE_INFINITY;
+    this.directories.measure(names, (sizes) => {
+      for (const name of names) {
+        // The directory was removed while the measurement ran.
+        if (!this.unmeasured.delete(name)) continue;
+        const kept = this.ended.get(name)!;
+        this.bytes -= kept.bytes;
+        kept.bytes = sizes.get(name) ?? 0;
+        this.bytes += kept.bytes;
+      }
+      this.measureAtMs =
+        names.length === MEASURED_AT_ONCE ? 0 : this.clock.monotonicMs() + MEASURE_MS;
+    });
+  }
+
+  protected remove(name: string): void {
+    this.forget(name);
+    this.directories.remove(name);
+  }
+
+  private forget(name: string): void {
+    this.bytes -= this.ended.get(name)?.bytes ?? 0;
+    this.ended.delete(name);
+    this.unmeasured.delete(name);
+  }
+}
+
+export interface SandboxLimits {
   readonly countMax: number;
   readonly bytesMax: number;
 }
 
-export class SandboxGarbageCollector {
+/** Adds what only sandboxes have: processes, readers, and limits on their count and size. */
+export class SandboxGarbageCollector extends DirectoryCollector {
+  protected override readonly lowDiskRetentionMs = LOW_DISK_RETENTION_MS;
   private readonly processes: Processes;
-  private readonly clock: Clock;
-  private readonly limits: SandboxRetention;
-  /** The sandboxes of ended attempts, oldest first. Times are monotonic. */
-  private readonly ended = new Map<
-    string,
-    { readonly atMs: number; bytes: number; readAtMs?: number }
-  >();
-  private readonly unmeasured = new Set<string>();
-  /**
-   * Sandboxes that alone exceed the total limit. They are removed separately, so that they do not
-   * evict all older ones.
-   */
-  private readonly oversized = new Set<string>();
-  private unchecked: string[] = [];
-  private bytes = 0;
-  private measureAtMs = 0;
-  private reclaimAtMs = 0;
+  private readonly limits: SandboxLimits;
 
-  constructor(processes: Processes, clock: Clock, limits: SandboxRetention) {
+  constructor(processes: Processes, ports: Clocks, limits: SandboxLimits) {
+    const directories: KeptDirectories = {
+      list: () => processes.listSandboxes(),
+      readEndMs: (sandbox) => processes.readSandboxEndMs?.(sandbox),
+      measure: (sandboxes, done) => processes.measureSandboxes(sandboxes, done),
+      remove: (sandbox) => processes.removeSandbox(sandbox),
+    };
+    super(directories, ports);
     this.processes = processes;
-    this.clock = clock;
     this.limits = limits;
-  }
-
-  /** Adopts the unused sandboxes of a previous agent process. Their retention starts now. */
-  adopt(isInUse: (sandbox: string) => boolean): void {
-    this.unchecked = this.processes.listSandboxes().filter((sandbox) => !isInUse(sandbox));
-    for (const sandbox of this.unchecked) this.keep(sandbox);
   }
 
   /**
    * Kills orphans: processes that still run in adopted sandboxes because the journal was lost. Each
-   * call checks one batch, newest first, since a week of sandboxes would delay the start.
+   * call checks one batch.
    */
   killOrphans(log: Logger): void {
     const { processes } = this;
-    for (const sandbox of this.unchecked.splice(-CHECKED_AT_ONCE)) {
+    for (const sandbox of this.checkAdopted()) {
       const identity = processes.find(sandbox);
       // This is the usual case: nothing was started in the sandbox, or its processes have exited.
       if (identity === undefined || processes.usage(identity) === undefined) continue;
@@ -81,31 +199,9 @@ export class SandboxGarbageCollector {
     }
   }
 
-  keep(sandbox: string): void {
-    this.forget(sandbox);
-    this.ended.set(sandbox, { atMs: this.clock.monotonicMs(), bytes: 0 });
-    this.unmeasured.add(sandbox);
-  }
-
   /** Returns the sandboxes of ended attempts. */
   names(): Iterable<string> {
     return this.ended.keys();
-  }
-
-  /** Called periodically. Applies the retention limits. */
-  collect(): void {
-    const { retentionMs, countMax, bytesMax } = this.limits;
-    const nowMs = this.clock.monotonicMs();
-    if (nowMs >= this.measureAtMs && this.unmeasured.size > 0) this.measure();
-    for (const sandbox of this.oversized)
-      if (nowMs - this.ended.get(sandbox)!.atMs > MIN_RETENTION_MS) this.remove(sandbox);
-    let removed = 0;
-    for (const [sandbox, { atMs }] of this.ended) {
-      const keptMs = this.bytes > bytesMax ? Math.min(MIN_RETENTION_MS, retentionMs) : retentionMs;
-      const due = nowMs - atMs > keptMs || this.ended.size > countMax;
-      if (!due || removed++ === REMOVED_AT_ONCE) return;
-      this.remove(sandbox);
-    }
   }
 
   /** Records that a client is reading the sandbox's output. */
@@ -113,69 +209,36 @@ export class SandboxGarbageCollector {
     const kept = this.ended.get(sandbox);
     // Only ended attempts are listed here, and the client may be reading one that still runs.
     if (kept === undefined) return;
-    kept.readAtMs = this.clock.monotonicMs();
+    kept.readAtMs = this.clock.uptimeMs();
     // Measure again: output that was retained for this reader is discarded as it is read.
-    if (kept.bytes >= LARGE_BYTES || this.oversized.has(sandbox)) this.unmeasured.add(sandbox);
+    if (kept.bytes >= Math.min(LARGE_BYTES, this.limits.bytesMax)) this.unmeasured.add(sandbox);
   }
 
-  /** Called periodically. Removes sandboxes early until `missingBytes` are freed. */
-  reclaimDisk(missingBytes: number, log: Logger): void {
-    const nowMs = this.clock.monotonicMs();
-    if (missingBytes === 0 || nowMs < this.reclaimAtMs) return;
-    this.reclaimAtMs = nowMs + RECLAIM_PAUSE_MS;
-    let freedBytes = 0;
-    let removed = 0;
-    for (const sandbox of this.dispensable(nowMs)) {
-      freedBytes += this.getBytes(sandbox);
-      this.remove(sandbox);
-      if (++removed === REMOVED_AT_ONCE || freedBytes >= missingBytes) break;
-    }
-    if (removed > 0)
-      log.warn('disk space is low: removed sandboxes early', { removed, missingBytes });
+  /** Called periodically. Applies the limits on size and count. */
+  collect(): void {
+    this.measure();
+    for (const sandbox of this.listSurplus().take(REMOVED_AT_ONCE)) this.remove(sandbox);
   }
 
-  /** Yields the sandboxes that may be removed early, large ones first. */
-  private *dispensable(nowMs: number): Generator<string> {
-    for (const [sandbox, { atMs, readAtMs = atMs }] of this.ended)
-      if (this.getBytes(sandbox) >= LARGE_BYTES && nowMs - readAtMs > LOW_DISK_RETENTION_MS)
-        yield sandbox;
-    for (const [sandbox, { atMs, readAtMs = atMs }] of this.ended)
-      if (nowMs - readAtMs > MIN_RETENTION_MS) yield sandbox;
-  }
-
-  /** Returns a lower bound. */
-  private getBytes(sandbox: string): number {
-    return this.oversized.has(sandbox) ? this.limits.bytesMax : this.ended.get(sandbox)!.bytes;
-  }
-
-  private measure(): void {
-    const names = [...this.unmeasured].slice(0, MEASURED_AT_ONCE);
-    // No other measurement begins until this one has answered.
-    this.measureAtMs = Number.POSITIVE_INFINITY;
-    this.processes.measureSandboxes(names, (sizes) => {
-      for (const sandbox of names) {
-        // The sandbox was removed while the measurement ran.
-        if (!this.unmeasured.delete(sandbox)) continue;
-        const bytes = sizes.get(sandbox) ?? 0;
-        const kept = this.ended.get(sandbox)!;
-        if (bytes > this.limits.bytesMax) this.oversized.add(sandbox);
-        else this.oversized.delete(sandbox);
-        this.bytes -= kept.bytes;
-        kept.bytes = this.oversized.has(sandbox) ? 0 : bytes;
-        this.bytes += kept.bytes;
+  /** The caller removes each sandbox before it takes the next. */
+  private *listSurplus(): Generator<string> {
+    const { countMax, bytesMax } = this.limits;
+    // The size of the sandboxes that go next, once they have had their minimum retention. No other
+    // sandbox is removed in their place.
+    let deferredBytes = 0;
+    const fits = () => this.bytes - deferredBytes <= bytesMax && this.ended.size <= countMax;
+    if (fits()) return;
+    const youngSinceMs = this.clock.uptimeMs() - MIN_RETENTION_MS;
+    // A sandbox that alone exceeds the limit goes first, so that it does not evict all older ones.
+    const classify = ({ bytes, isInUse }: Kept) =>
+      bytes > bytesMax ? 'oversized' : isInUse ? 'inUse' : 'unused';
+    for (const kind of ['oversized', 'unused', 'inUse'])
+      for (const [sandbox, kept] of this.ended) {
+        if (classify(kept) !== kind) continue;
+        if (fits()) return;
+        if (kept.atMs < youngSinceMs) yield sandbox;
+        else deferredBytes += kept.bytes;
       }
-      this.measureAtMs =
-        names.length === MEASURED_AT_ONCE ? 0 : this.clock.monotonicMs() + MEASURE_MS;
-    });
-  }
-
-  private remove(sandbox: string): void {
-    this.forget(sandbox);
-    this.processes.removeSandbox(sandbox);
-  }
-
-  private forget(sandbox: string): void {
-    this.bytes -= this.ended.get(sandbox)?.bytes ?? 0;
-    for (const names of [this.ended, this.unmeasured, this.oversized]) names.delete(sandbox);
+    yield* this.ended.keys().take(Math.max(0, this.ended.size - countMax));
   }
 }

@@ -12,6 +12,7 @@ import { decode, pack, unpack } from '#protocol/core/codec.ts';
 import type { AttemptId, Epoch, MasterId } from '#protocol/core/ids.ts';
 import { toMesos } from '#protocol/resources/mesos-resources.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
+import type { NumberRanges } from '#protocol/tasks/in-use.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import { Host } from '../../core/host.ts';
 import { FakeStorage } from '../../testing/fake-storage.ts';
@@ -54,6 +55,10 @@ export class AgentWorld {
   /** Whether the master replies to registrations, and acknowledges updates. */
   answers = true;
   acknowledges = true;
+  /** What the leader reports as in use. Undefined for a leader that does not answer, as in 1.3. */
+  inUse: NumberRanges | undefined = [];
+  /** The numbers of the tasks whose artifacts the agent has reported as evicted. */
+  readonly evicted: number[] = [];
   abandon: AttemptId[] = [];
   /** The resources requested for each attempt. */
   readonly requested = new Map<string, Resources>();
@@ -70,6 +75,7 @@ export class AgentWorld {
     this.hostUsage = new FakeHostUsage(options.gpus);
     this.peer.subscribe('>', ({ subject, payload, reply }) => {
       if (subject === 'mz.agent.request.leader') this.announceLeader(reply!);
+      else if (subject === 'mz.agent.request.use') this.reportUse(payload, reply!);
       else this.receive(subject, payload);
     });
     this.storage.crashed = () => this.crash();
@@ -210,6 +216,13 @@ export class AgentWorld {
       [...this.updates(attemptId), ...reported].map((update) => [update.number, update]),
     );
     return [...byNumber].sort(([a], [b]) => a - b).map(([, update]) => update.state);
+  }
+
+  private reportUse(request: Uint8Array, reply: string): void {
+    const { inUse } = this;
+    if (inUse === undefined) return;
+    this.evicted.push(...(unpack(request) as { evicted: number[] }).evicted);
+    this.peer.publish(reply, pack({ nowMs: this.clock.wallMs(), inUse, live: inUse }));
   }
 
   private announceLeader(subject: string): void {

@@ -116,6 +116,8 @@ export interface BundledDeps {
   readonly ports: Ports;
   readonly cluster: string;
   readonly epoch: Epoch;
+  /** False once another master may have been elected. */
+  readonly mayLead: () => boolean;
   readonly launches: LaunchHost;
   /** For reading the state that a previous leader wrote. */
   readonly client: CoordClient;

@@ -5,6 +5,7 @@
  *
  * This does not replace fencing, which also stops a leader that does not know that it is deposed.
  */
+import { getTrustedClock } from '../../core/retention-clock.ts';
 import type { Clock, Ports, Subscription, Transport } from '../../ports/actor.ts';
 import { wrapHttpClient } from '../../ports/http-client.ts';
 import type { Inspection, InspectionRegistration } from '../../ports/inspection.ts';
@@ -23,6 +24,7 @@ export class LeadershipScope {
       clock: this.wrapClock(ports.clock),
       transport: this.wrapTransport(ports.transport),
       inspection: ports.inspection && this.wrapInspection(ports.inspection),
+      trustedClock: getTrustedClock(ports),
       random: ports.random,
       log: ports.log,
       ownProcess: ports.ownProcess,

@@ -18,6 +18,7 @@ class ManualClock implements Clock {
   private later: (() => void)[] = [];
   nowMs = 0;
   monotonicMs = () => this.nowMs;
+  uptimeMs = () => this.nowMs;
   wallMs = () => 5_000;
 
   readonly delaysMs: number[] = [];

@@ -42,6 +42,7 @@ import { Archiver } from './history/archiver.ts';
 import { HistoryHealth } from './history/health.ts';
 import type { Retention } from './history/options.ts';
 import type { HistoryReplica } from './history/replica.ts';
+import { UseTracker } from './history/use-tracker.ts';
 import { ImageTasks } from './image-tasks.ts';
 import { listStoredLaunches, resumeAttempt } from './launch-recovery.ts';
 import { AttemptController } from './lifecycle/attempts.ts';
@@ -88,6 +89,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   private readonly secondTries: SecondTries;
   private readonly imageTasks: ImageTasks;
   private readonly recovery: TaskRecovery;
+  readonly uses: UseTracker;
   readonly archiver: Archiver;
   readonly health: HistoryHealth;
 
@@ -106,7 +108,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.historyMs = replica.historyLimits.timeMs;
     this.deps = deps;
     taskStore.archived = new ArchivedTasks(replica.store, (id) => taskStore.get(id));
-    const archiverDeps = { bundled: deps, taskStore, replica, retention, metrics };
+    this.uses = new UseTracker(deps, taskStore, this.historyMs);
+    const reportUse = () => this.uses.report(this.historyMs);
+    const archiverDeps = { bundled: deps, reportUse, taskStore, replica, retention, metrics };
     this.archiver = new Archiver(archiverDeps);
     this.health = new HistoryHealth(archiverDeps, this.archiver);
     taskStore.requireCompleteHistory = () => this.health.requireComplete();
@@ -206,7 +210,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       });
     const recoverTasks = () =>
       this.recovery.start(
-        [this.archiver.accounting, this.ends.positions],
+        [this.archiver.accounting, this.ends.positions, this.uses],
         (...found) => this.restore(launches, ...found),
         checkLeases,
       );
@@ -233,6 +237,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       if (task.ends !== undefined) withEnds.push(task);
       this.metricsCollector.onRecovered(task);
     });
+    yield* this.uses.restore(tasks);
     yield* this.ends.restore(withEnds, orphans, this.archiver.accounting.lastEnds);
     yield* forEachInSteps(active, (task) => {
       for (const launch of listStoredLaunches(task, taskStore)) launches.add(launch);
@@ -274,6 +279,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.schedules.tick();
     this.waits.tick();
     this.directories.tick(this.requests.tasksWithDirectory);
+    this.uses.tick();
     this.archiver.tick();
     this.health.tick();
     this.taskStore.archived?.tick();
@@ -316,15 +322,20 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     };
     const tasks = this.taskStore.takeChanges(acl, encodeState);
     this.endRequests.answerDue();
+    const archived = this.archiver.takeChanges();
+    this.uses.flush();
     // A failover can cut these writes anywhere. A scheduled run's task is written before the
     // schedule that records it, or a new leader would take the run for submitted and lose it.
+    // Likewise a use is stored before the end or removal after which it could not be derived.
     return concatWriteGroups([
+      this.uses.records.takeChanges(acl, 'puts'),
       services.puts,
       this.ends.positions.takeChanges(),
       interleavePuts(tasks, services.deferred),
       services.deletes,
       this.schedules.store.takeChanges(acl, this.deps.acl),
-      this.archiver.takeChanges(),
+      archived,
+      this.uses.records.takeChanges(acl),
     ]);
   }
 

@@ -10,6 +10,7 @@ import type { CoordClient } from '../../client/contract.ts';
 import type { AcquiredLock } from '../../client/recipes/contender.ts';
 import { SkippedRecords } from '../../client/system/skipped-records.ts';
 import { CommitSlicer } from '../../core/commit-slicer.ts';
+import { getTrustedClock } from '../../core/retention-clock.ts';
 import type { Ports } from '../../ports/actor.ts';
 import { Seal } from '../../shared/auth/seal.ts';
 import { CoordStatusCollector } from '../../shared/coord-status.ts';
@@ -65,6 +66,7 @@ import { ReservationManager } from '../operators/reservation-manager.ts';
 import { UsageStore } from '../operators/usage-store.ts';
 import { WriteBatcher } from '../persistence/write-batcher.ts';
 import { ProblemRegistry } from '../problems/registry.ts';
+import { listClockProblems } from '../problems/untrusted-clock.ts';
 import { DirectoryProber } from '../relay/directories.ts';
 import { JoinedHostProxy } from '../relay/joined-hosts.ts';
 import { AgentRelay } from '../relay/relay.ts';
@@ -127,8 +129,12 @@ export function createBaseLayer(deps: KernelDeps) {
   );
   const users = new UserStore({ clock, random, digest, localAccount });
   const { getHolder } = users;
+  const trustedClock = getTrustedClock(ports);
+  const problems = new ProblemRegistry();
+  problems.add(() => listClockProblems(trustedClock, options.hostname));
   return {
     clock,
+    trustedClock,
     random,
     transport,
     inspection: ports.inspection,
@@ -143,7 +149,7 @@ export function createBaseLayer(deps: KernelDeps) {
     settings,
     subjects: createSubjects(cluster),
     leader: new LeaderStatus(clock, transport, master),
-    problems: new ProblemRegistry(),
+    problems,
     skipped: new SkippedRecords(log),
     writes,
     slicer: new CommitSlicer(clock, () => writes.backlog(), masterLimits.sliceWorkMax),
@@ -151,7 +157,16 @@ export function createBaseLayer(deps: KernelDeps) {
     users,
     audit: new AuditLog(clock, log),
     seal,
-    secrets: new SecretManager({ clock, random, client, log, seal, copy: deps.secrets, getHolder }),
+    secrets: new SecretManager({
+      clock,
+      trustedClock,
+      random,
+      client,
+      log,
+      seal,
+      copy: deps.secrets,
+      getHolder,
+    }),
   };
 }
 

@@ -103,6 +103,7 @@ export class Leadership implements ServingLeadership {
       epoch,
       launches: this.bundledOwner,
       client,
+      mayLead: () => this.kernel.leader.isReachable(),
       memory: cache,
       skipRecord,
       acl: this.acl,

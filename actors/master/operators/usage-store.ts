@@ -9,7 +9,7 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
-import type { Clock } from '../../ports/actor.ts';
+import type { Clock, TrustedClock } from '../../ports/actor.ts';
 import type { UsageRecord } from '../scheduling/fair-share/fair-share.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 
@@ -30,6 +30,7 @@ const checkpoint = z.object({
 
 export interface UsageStoreDeps {
   readonly clock: Clock;
+  readonly trustedClock: TrustedClock;
   readonly ledger: Ledger;
 }
 
@@ -46,10 +47,10 @@ export class UsageStore {
   }
 
   recover(reader: RecordReader): void {
-    const { clock, ledger } = this.deps;
+    const { trustedClock, ledger } = this.deps;
     this.records.recoverAll(reader, (_, record) => {
       const { atMs, users } = checkpoint.parse(record);
-      const ageMs = Math.max(0, clock.wallMs() - atMs);
+      const ageMs = Math.max(0, trustedClock.nowMs() - atMs);
       ledger.fairShare.restore(users, ageMs, Math.min(ageMs, EXTRAPOLATED_MS_MAX));
       // The tasks may have ended since, which no release would show.
       if (users.some(isHolding)) this.storedVersion = -1;
@@ -68,7 +69,7 @@ export class UsageStore {
       characters += JSON.stringify(record).length + 1;
       return characters <= CHARACTERS_MAX;
     });
-    this.records.put('usage', { atMs: clock.wallMs(), users });
+    this.records.put('usage', { atMs: this.deps.trustedClock.stampMs(), users });
     this.storedVersion = fairShare.version;
     this.delayMs = DELAY_MS + users.length * DELAY_PER_RECORD_MS;
     this.dueMs = users.some(isHolding) ? nowMs + HOLDING_INTERVAL_MS : Number.POSITIVE_INFINITY;

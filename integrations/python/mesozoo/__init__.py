@@ -134,6 +134,7 @@ class ArrayCounts(TypedDict):
     unsuccessful: int
     expanded: int
     unsuccessfulIndices: NotRequired[str]
+    failures: NotRequired[int]
 
 
 class Summary(TypedDict):

@@ -57,6 +57,7 @@ import {
   findStarted,
   parseEnd,
   parseStarted,
+  readSandboxEndMs,
   readStarted,
   type StartRecord,
 } from '../sandbox/runs.ts';
@@ -302,6 +303,7 @@ export class LinuxProcesses implements Processes {
   }
 
   readonly listSandboxes = () => listSandboxes(this.root);
+  readonly readSandboxEndMs = (sandbox: string) => readSandboxEndMs(`${this.root}/${sandbox}`);
 
   readonly measureSandboxes: Processes['measureSandboxes'] = (names, measured) =>
     measureDirectories(this.root, names, measured, (name) =>

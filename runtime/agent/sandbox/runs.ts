@@ -3,7 +3,7 @@
 import { lstatSync, mkdirSync, readFileSync, readlinkSync, symlinkSync, unlinkSync } from 'node:fs';
 import type { ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
 import { getSignalName } from '../linux/signals.ts';
-import { getRecordPath, listRuns } from './layout.ts';
+import { getRecordPath, getWorkDirectory, listRuns } from './layout.ts';
 import { parseLimitation } from './limitation.ts';
 
 export interface StartRecord {
@@ -50,6 +50,21 @@ export function readEnd(run: string, isRebooted = false): ExitRecord | undefined
   const path = getRecordPath(run, 'exit');
   const record = lstatSync(path, { throwIfNoEntry: false });
   return record && parseEnd(readlinkSync(path), Math.floor(record.mtimeMs), isRebooted);
+}
+
+/** Returns when the exit was recorded or, as after a power cut, the output was last written. */
+export function readSandboxEndMs(sandbox: string): number | undefined {
+  try {
+    const work = getWorkDirectory(sandbox);
+    const exits = listRuns(sandbox).map((run) => getRecordPath(run, 'exit'));
+    const times = [...exits, work, `${work}/stdout`, `${work}/stderr`].map(
+      (path) => lstatSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0,
+    );
+    return Math.max(...times) || undefined;
+  } catch {
+    // The task has made its directory unreadable. Its age then counts from the agent's start.
+    return undefined;
+  }
 }
 
 /**

@@ -3,23 +3,16 @@
  * `set.json` and each file under its SHA-256. Artifacts outlive sandboxes, because an array soon
  * has more sandboxes than an agent retains.
  */
+
 import { createHash, randomUUID } from 'node:crypto';
-import { mkdirSync, rmSync } from 'node:fs';
-import {
-  mkdir,
-  open,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  stat,
-  statfs,
-  writeFile,
-} from 'node:fs/promises';
+import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { mkdir, open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join, normalize } from 'node:path';
+import type { KeptDirectories } from '#actors/ports/task-files.ts';
 import { anyNumber, anyText, integer, list, parseChecked, record } from '#protocol/core/checks.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { parseSubmission } from '#protocol/tasks/in-use.ts';
 import {
   type ArtifactFile,
   type ArtifactSet,
@@ -31,16 +24,11 @@ import type { DeclaredArtifacts } from '#protocol/tasks/spec/task-info.ts';
 import { isFull, toFileError } from '../file-readers/file-errors.ts';
 import { readChunk } from '../file-readers/operations.ts';
 import type { Read } from '../file-readers/reader-pool.ts';
+import { measureDirectories } from '../host/disk-usage.ts';
 import { checkDisk } from '../sandbox/disk-reserve.ts';
 import { OUTAGE_TIMEOUT_MS, withRetries } from './client.ts';
 import { walk } from './walk.ts';
 
-const DAY_MS = 86_400_000;
-const RETENTION_MS = 7 * DAY_MS;
-/**
- * With less than this share of the disk free, artifacts older than a day are deleted, oldest first.
- */
-const FREE_SHARE_MIN = 0.1;
 const DRAFTS = 'drafts';
 const SET = 'set.json';
 const artifactSet = record({
@@ -146,21 +134,18 @@ export class ArtifactStore {
     return readChunk(join(this.root, submission, String(index), sha256), offset, length);
   }
 
-  /**
-   * Deletes expired artifacts; call periodically. A submission's age is that of its newest element
-   * on this agent.
-   */
-  async prune(nowMs: number): Promise<void> {
-    const submissions: { path: string; ageMs: number }[] = [];
-    for (const name of await readdir(this.root)) {
-      const path = join(this.root, name);
-      if (name !== DRAFTS) submissions.push({ path, ageMs: nowMs - (await stat(path)).mtimeMs });
-    }
-    for (const { path, ageMs } of submissions.sort((a, b) => b.ageMs - a.ageMs)) {
-      const { bavail, blocks } = await statfs(this.root);
-      if (ageMs < (bavail < blocks * FREE_SHARE_MIN ? DAY_MS : RETENTION_MS)) return;
-      await rm(path, everything);
-    }
+  /** A submission's age is that of its newest element on this agent. */
+  toKeptDirectories(warn: (error: Error) => void): KeptDirectories {
+    const { root } = this;
+    return {
+      list: () =>
+        readdirSync(root)
+          .filter(parseSubmission)
+          .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10)),
+      readEndMs: (name) => statSync(join(root, name), { throwIfNoEntry: false })?.mtimeMs,
+      measure: (names, done) => measureDirectories(root, names, done, (name) => [join(root, name)]),
+      remove: (name) => void rm(join(root, name), everything).catch(warn),
+    };
   }
 
   /** A damaged set counts as missing, so that a later attempt can replace it. */

@@ -173,11 +173,13 @@ it('reports missing, corrupt and expired artifacts', async () => {
   write('out', 'right');
   await keep(['out']);
   await expect(fetch('1-2')).rejects.toThrow('those of element 2 are no longer stored');
-  await store.prune(Date.now());
+  const directories = store.toKeptDirectories((error) => expect.unreachable(error.message));
+  expect(directories.list()).toEqual(['1-1']);
   const { sets } = await store.list('1-1', 1, 1);
   writeFileSync(join(root, 'artifacts/1-1/1', sets[0]!.files[0]!.sha256), 'wrong');
   await expect(fetch('1')).rejects.toThrow('out is damaged');
-  await store.prune(Date.now() + 8 * 86_400_000);
+  directories.remove('1-1');
+  await expect.poll(directories.list).toEqual([]);
   await expect(fetch('1')).rejects.toThrow('no longer stored');
 });
 

@@ -7,7 +7,6 @@ import { once } from 'node:events';
 import { join, resolve } from 'node:path';
 import { LOGIN_QUERY_TIMEOUT_MS } from '#actors/agent/exec/exec-sessions.ts';
 import { createRequestClient, type RequestClient } from '#actors/client/request-client.ts';
-import { RetentionClock } from '#actors/core/retention-clock.ts';
 import type { HttpResponse, Ports, Subscription } from '#actors/ports/actor.ts';
 import type { AttemptExit, TaskFiles, Transfer } from '#actors/ports/task-files.ts';
 import type { Seal } from '#actors/shared/auth/seal.ts';
@@ -27,7 +26,6 @@ import {
 } from '#protocol/tasks/spec/task-files.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
-import { systemClock } from '../../basics/clock.ts';
 import type { HttpTls } from '../../net/http/tls-port.ts';
 import type { ProcessConfig } from '../../process/config.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
@@ -54,7 +52,6 @@ import { createSandboxFiles } from './sandbox-files.ts';
 import { FileServer, type ServerDeps } from './server.ts';
 
 const MIB = 1024 * 1024;
-const PRUNE_INTERVAL_MS = 600_000;
 const statuses: Partial<Record<ErrorCode, number>> = {
   AUTH_FAILED: 403,
   NOT_ALLOWED: 403,
@@ -82,6 +79,7 @@ export interface TaskFilesOptions extends Pick<ServerDeps, 'runAsRoot'> {
 export class LocalTaskFiles implements TaskFiles {
   readonly rotation: OutputRotator;
   readonly sandboxes: TaskFiles['sandboxes'];
+  readonly artifacts: TaskFiles['artifacts'];
   private readonly fetcher: Fetcher;
   private readonly ports: Ports;
   private readonly options: TaskFilesOptions;
@@ -92,14 +90,7 @@ export class LocalTaskFiles implements TaskFiles {
   private readonly account = getCurrentAccount();
   private readonly transfers = new Set<AbortController>();
   private freeing: Promise<void> | undefined;
-  private opened:
-    | {
-        agentId: string;
-        server: FileServer;
-        subscription: Subscription;
-        pruneTimer: NodeJS.Timeout;
-      }
-    | undefined;
+  private opened: { agentId: string; server: FileServer; subscription: Subscription } | undefined;
 
   constructor(ports: Ports, options: TaskFilesOptions) {
     this.ports = ports;
@@ -107,6 +98,7 @@ export class LocalTaskFiles implements TaskFiles {
     this.inputs = resolve(options.data, 'inputs');
     makeTraversable(this.inputs);
     this.store = new ArtifactStore(resolve(options.data, 'artifacts'));
+    this.artifacts = this.store.toKeptDirectories(this.warn);
     this.requests = createRequestClient(ports, options.subjects);
     const { sandboxes, discard, limits } = options;
     this.sandboxes = createSandboxFiles(sandboxes, this.readers, ports.log);
@@ -163,12 +155,7 @@ export class LocalTaskFiles implements TaskFiles {
         .then(({ body, error }) => publishReply(transport, reply, body, { error }))
         .catch(this.warn);
     });
-    const retentionClock = new RetentionClock(systemClock);
-    const pruneTimer = setInterval(
-      () => store.prune(retentionClock.nowMs()).catch(this.warn),
-      PRUNE_INTERVAL_MS,
-    ).unref();
-    this.opened = { agentId, server, subscription, pruneTimer };
+    this.opened = { agentId, server, subscription };
     this.rotation.recover(attemptIds);
     for (const attemptId of listAttemptsWithInputs(this.inputs))
       if (!attemptIds.includes(attemptId)) this.dropInputs(attemptId);
@@ -270,7 +257,6 @@ export class LocalTaskFiles implements TaskFiles {
 
   close(): void {
     for (const transfer of this.transfers) transfer.abort();
-    clearInterval(this.opened?.pruneTimer);
     this.opened?.subscription.unsubscribe();
     this.requests.close();
     this.readers.close();

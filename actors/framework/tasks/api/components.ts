@@ -8,6 +8,7 @@ import type { CronScheduler } from '../cron/schedules.ts';
 import type { EndRequests } from '../ends/requests.ts';
 import type { Archiver } from '../history/archiver.ts';
 import type { HistoryHealth } from '../history/health.ts';
+import type { UseTracker } from '../history/use-tracker.ts';
 import type { TaskEventPublisher } from '../lifecycle/events.ts';
 import type { MetricsCollector } from '../lifecycle/metrics.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
@@ -31,6 +32,7 @@ export interface TaskComponents {
   readonly searches: SearchService;
   /** Runs the scans of lists and bulk actions. */
   readonly scans: TimeSlicer;
+  readonly uses: UseTracker;
   readonly archiver: Archiver;
   readonly health: HistoryHealth;
 }

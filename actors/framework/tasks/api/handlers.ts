@@ -1,6 +1,7 @@
 /** The handlers of the endpoints `mz.task.*`. */
 
 import type { DirectoryResult } from '#actors/client/system/bundled-framework.ts';
+import { getTrustedClock } from '#actors/core/retention-clock.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import type {
   BundledEndpoint,
@@ -8,6 +9,7 @@ import type {
   EndpointHandlers,
   EndpointsIn,
 } from '#actors/shared/scheduler/handlers.ts';
+import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -58,7 +60,7 @@ export function createTaskHandlers(
     framework;
   const { clock, random } = deps.ports;
   const { leases } = lifecycle;
-  const { admission } = framework;
+  const { admission, uses } = framework;
   const { launches, getTimeLimits, getDefaultMemory, getRecordBytesMax } = deps;
   const actionDeps = { admission, clock, lifecycle, taskStore, getTimeLimits, getDefaultMemory };
   const submitDeps = { ...actionDeps, random, getRecordBytesMax };
@@ -306,7 +308,7 @@ export function createTaskHandlers(
         ),
     },
     'task.explain': ({ taskId }, caller) =>
-      explainTask({ taskStore, launches, clock, caller }, findTask(taskStore, taskId)),
+      explainTask({ taskStore, launches, clock, caller, uses }, findTask(taskStore, taskId)),
     'task.wait': {
       handle: (request, { caller, respond, refuse }) =>
         framework.waits.add(request, caller, respond, refuse),
@@ -375,6 +377,19 @@ export function createTaskHandlers(
       grantTaskFiles(grantDeps, findAccessible(caller, taskId), rank, caller.name),
     'task.inputs': ({ taskId, from }, caller) =>
       listInputs(grantDeps, taskStore, findControllable(caller, taskId), from),
+    'agent.request.use': ({ agentId, signature, keptMs, evicted, ...request }) => {
+      // A joined host could otherwise outvote the clocks of all others under invented names.
+      if (!deps.seal.forAgent(agentId).verifyAttempt(agentId, signature))
+        throw new MesozooError(
+          'AUTH_FAILED',
+          `the request is not signed by the host of ${agentId}`,
+        );
+      const trustedClock = getTrustedClock(deps.ports);
+      trustedClock.onReport(`agent/${parseJoinedHost(agentId) ?? agentId}`, request.clock);
+      uses.addEvicted(evicted);
+      const live = uses.listLive();
+      return { ...uses.report(keptMs, live), live, clock: trustedClock.report() };
+    },
     'agent.request.inputs': {
       admit: ({ taskId }, reply) => requireTaskOnHost(taskStore, taskId, reply),
       handle: ({ taskId, from }, { caller, respond }) =>

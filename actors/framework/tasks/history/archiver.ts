@@ -6,6 +6,8 @@
 
 import type { BundledDeps, WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { TreeReader } from '#actors/client/tree-reader.ts';
+import { getTrustedClock } from '#actors/core/retention-clock.ts';
+import type { UseReport } from '#protocol/tasks/in-use.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { MetricsCollector } from '../lifecycle/metrics.ts';
 import type { SealedPayload } from '../model/submission.ts';
@@ -20,6 +22,7 @@ import { canArchive, selectDueTasks } from './retention.ts';
 
 /** The pause between batches when few tasks are due. Each batch costs every master an fsync. */
 const BATCH_INTERVAL_MS = 1_000;
+const CONFIRM_INTERVAL_MS = 3_000;
 /** A replica that takes longer than this is not awaited again until it has caught up. */
 const REPLICATION_TIMEOUT_MS = 10_000;
 
@@ -29,6 +32,7 @@ export interface ArchiverDeps {
   readonly replica: HistoryReplica;
   readonly retention: Retention;
   readonly metrics: MetricsCollector;
+  readonly reportUse: () => UseReport;
 }
 
 interface Batch {
@@ -48,6 +52,7 @@ export class Archiver {
   private serial: number;
   /** The watermark of the last completed batch. */
   private last = { upTo: 0, keysUpTo: 0 };
+  private confirmAtMs = 0;
   private nextAtMs = 0;
   private haveWatermarksChanged = false;
   private isDropDue = false;
@@ -58,6 +63,7 @@ export class Archiver {
   }
 
   tick(): void {
+    if (this.nowMs >= this.confirmAtMs) this.confirmUse();
     this.isDropDue = this.deps.replica.writeError !== undefined;
     if (this.batch === undefined && this.nowMs >= this.nextAtMs) this.startBatch();
   }
@@ -96,6 +102,12 @@ export class Archiver {
 
   private get nowMs(): number {
     return this.deps.bundled.ports.clock.monotonicMs();
+  }
+
+  private confirmUse(): void {
+    this.confirmAtMs = this.nowMs + CONFIRM_INTERVAL_MS;
+    const { replica, bundled, reportUse } = this.deps;
+    if (bundled.mayLead()) replica.confirmUse({ ...reportUse(), epoch: bundled.epoch });
   }
 
   private startBatch(): void {
@@ -139,7 +151,7 @@ export class Archiver {
   private save(batch: Batch, payload: ReadonlyMap<Task, SealedPayload | undefined>): void {
     const { replica, bundled } = this.deps;
     const { epoch } = bundled;
-    const nowMs = bundled.ports.clock.wallMs();
+    const nowMs = getTrustedClock(bundled.ports).stampMs();
     const keptMs = replica.historyLimits.timeMs;
     const { tasks } = batch;
     const records = tasks.map((task) =>
@@ -152,6 +164,7 @@ export class Archiver {
     );
     const watermark = { epoch, upTo: this.serial, untilMs: nowMs + keptMs };
     const keysUpTo = tasks.some(hasUserKey) ? watermark.upTo : this.last.keysUpTo;
+    this.confirmUse();
     replica.write(records, watermark, (failure) => {
       if (failure === undefined)
         batch.saved = { watermark: { ...watermark, keysUpTo }, atMs: this.nowMs };
@@ -177,9 +190,9 @@ export class Archiver {
   }
 
   private commitBatch(batch: Batch, watermark: RequiredWatermark): WriteGroup {
-    const wallMs = this.deps.bundled.ports.clock.wallMs();
+    const nowMs = getTrustedClock(this.deps.bundled.ports).nowMs();
     const others = this.accounting.watermarks.filter(
-      ({ epoch, untilMs }) => epoch !== watermark.epoch && untilMs > wallMs,
+      ({ epoch, untilMs }) => epoch !== watermark.epoch && untilMs > nowMs,
     );
     this.accounting.watermarks = [...others, watermark];
     this.last = watermark;

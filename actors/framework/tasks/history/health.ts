@@ -7,6 +7,7 @@
  * archived record (`upTo`), and of the last one with a user's idempotency key (`keysUpTo`).
  */
 
+import { getTrustedClock } from '#actors/core/retention-clock.ts';
 import type { KeyRecord } from '#actors/ports/history-store.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { HistoryView } from '#protocol/tasks/history-api.ts';
@@ -138,11 +139,11 @@ export class HistoryHealth {
 
   /** Counts the required records that none of these replicas has. */
   private missing(copies: readonly ReplicaStatus[], required: 'upTo' | 'keysUpTo'): number {
-    const wallMs = this.deps.bundled.ports.clock.wallMs();
+    const nowMs = getTrustedClock(this.deps.bundled.ports).nowMs();
     let count = 0;
     for (const watermark of this.archiver.accounting.watermarks) {
       const reached = Math.max(...copies.map((one) => getWatermark(one, watermark.epoch)));
-      if (watermark.untilMs > wallMs) count += Math.max(0, watermark[required] - reached);
+      if (watermark.untilMs > nowMs) count += Math.max(0, watermark[required] - reached);
     }
     return count;
   }

@@ -6,9 +6,9 @@
  */
 
 import { z } from 'zod';
-import { RetentionClock } from '#actors/core/retention-clock.ts';
+import { getTrustedClock } from '#actors/core/retention-clock.ts';
 import { msUntilAlignedTick } from '#actors/core/timer-coalescing.ts';
-import type { Ports, SaveCallback } from '#actors/ports/actor.ts';
+import type { Ports, SaveCallback, TrustedClock } from '#actors/ports/actor.ts';
 import {
   estimateRecordBytes,
   type HistoryRecord,
@@ -17,6 +17,7 @@ import {
   type Watermark,
 } from '#actors/ports/history-store.ts';
 import { FragmentAssembler, publishInFragments } from '#actors/shared/fragments.ts';
+import { clockReport, numberRanges } from '#protocol/agents/use-api.ts';
 import { pack, unpack } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { assertMessageFormat, formatVersions } from '#protocol/core/formats.ts';
@@ -72,6 +73,8 @@ const message = z.discriminatedUnion('type', [
     tasks: number,
     bytes: number,
     writeError: text.optional(),
+    clock: clockReport.optional(),
+    use: z.object({ epoch: number, nowMs: number, inUse: numberRanges }).optional(),
     damaged: z.array(text).readonly().optional(),
   }),
   z.object({ type: z.literal('repair'), record: z.union([task, key]) }),
@@ -85,6 +88,7 @@ const message = z.discriminatedUnion('type', [
 ]);
 type Message<Type = string> = Extract<z.output<typeof message>, { type: Type }>;
 export type ReplicaStatus = Message<'has'>;
+type UseReport = NonNullable<ReplicaStatus['use']>;
 
 export interface ReplicaOptions {
   readonly cluster: string;
@@ -96,7 +100,7 @@ export class HistoryReplica {
   readonly store: HistoryStore;
   readonly historyLimits: HistoryLimits;
   private readonly ports: Ports;
-  private readonly retentionClock: RetentionClock;
+  private readonly trustedClock: TrustedClock;
   private readonly masterId: MasterId;
   private readonly subjects: Subjects;
   private readonly peers = new Map<MasterId, ReplicaStatus & { readonly lastSeenAtMs: number }>();
@@ -106,6 +110,10 @@ export class HistoryReplica {
   private readonly repairing = new Set<string>();
   /** When each damaged record was first announced. */
   private damagedSinceMs = new Map<string, number>();
+  /** A leader's last report. Nothing expires beyond its time, so without a leader all is kept. */
+  private use: UseReport & { atMs: number } = { epoch: 0, nowMs: 0, inUse: [], atMs: 0 };
+  /** The report of this master's own leadership, until it is announced. */
+  private unannouncedUse: UseReport | undefined;
   private failure: string | undefined;
   private startedAtMs: number | undefined;
   private fetchAtMs = 0;
@@ -115,7 +123,7 @@ export class HistoryReplica {
   constructor(ports: Ports & { readonly history: HistoryStore }, options: ReplicaOptions) {
     this.ports = ports;
     this.store = ports.history;
-    this.retentionClock = new RetentionClock(ports.clock);
+    this.trustedClock = getTrustedClock(ports);
     this.masterId = options.masterId;
     this.historyLimits = { ...defaultHistoryLimits, ...options.historyLimits };
     this.subjects = createSubjects(options.cluster);
@@ -149,6 +157,12 @@ export class HistoryReplica {
     return [...this.peers.values()];
   }
 
+  /** Called by the leader. The peers get the report with the next announcement. */
+  confirmUse(use: UseReport): void {
+    this.acceptUse(use);
+    this.unannouncedUse = use;
+  }
+
   /** Writes records, and announces the new watermark to the peers once they are on disk. */
   write(
     records: readonly HistoryRecord[],
@@ -157,12 +171,13 @@ export class HistoryReplica {
   ): void {
     const { log } = this.ports;
     const { timeMs, bytesMax } = this.historyLimits;
-    const nowMs = this.retentionClock.nowMs();
+    const { inUse } = this.use;
+    const nowMs = Math.min(this.use.nowMs, this.trustedClock.nowMs());
     this.pruneAtMs = this.nowMs + PRUNE_MS;
     this.writes.push(this.nowMs);
     this.start();
     this.store.write(
-      { records, watermark, nowMs, oldestMs: nowMs - timeMs, bytesMax },
+      { records, watermark, inUse, nowMs, oldestMs: nowMs - timeMs, bytesMax },
       (failure) => {
         this.writes.shift();
         if (failure !== undefined && this.failure === undefined)
@@ -170,7 +185,7 @@ export class HistoryReplica {
         if (failure === undefined && this.failure !== undefined)
           log.info('history is writable again');
         this.failure = failure?.message;
-        this.send(this.subjects.historyAll(), this.status());
+        this.announce(this.status());
         saved(failure);
       },
     );
@@ -211,9 +226,24 @@ export class HistoryReplica {
     this.damagedSinceMs = new Map(
       status.damaged!.map((id) => [id, this.damagedSinceMs.get(id) ?? nowMs]),
     );
-    this.send(this.subjects.historyAll(), status);
+    this.announce(status);
     if (nowMs >= this.pruneAtMs && this.writes.length === 0)
       this.write([], undefined, () => undefined);
+  }
+
+  /**
+   * A leader whose host was suspended may not know yet that it is deposed, nor what has come into
+   * use since. We ignore it while its successor reports.
+   */
+  private acceptUse(use: UseReport): void {
+    if (use.epoch >= this.use.epoch || this.nowMs - this.use.atMs > PEER_EXPIRY_MS)
+      this.use = { ...use, atMs: this.nowMs };
+  }
+
+  private announce(status: ReplicaStatus): void {
+    const clock = this.trustedClock.report();
+    this.send(this.subjects.historyAll(), { ...status, clock, use: this.unannouncedUse });
+    this.unannouncedUse = undefined;
   }
 
   private receive(received: Uint8Array): void {
@@ -236,6 +266,8 @@ export class HistoryReplica {
 
   private onAnnouncement(peer: ReplicaStatus): void {
     if (peer.from === this.masterId) return;
+    this.trustedClock.onReport(`master/${peer.from}`, peer.clock);
+    if (peer.use !== undefined) this.acceptUse(peer.use);
     // Reply to a new peer immediately: it must learn of all replicas during its discovery period.
     if (this.hasDiscoveredPeers && !this.peers.has(peer.from))
       this.send(this.subjects.historyTo(peer.from), this.status());
@@ -276,10 +308,10 @@ export class HistoryReplica {
     // A page is on its way or being written, or a write has just failed.
     if (this.nowMs < this.fetchAtMs) return;
     const status = this.store.summary();
-    const wallMs = this.ports.clock.wallMs();
+    const nowMs = this.trustedClock.nowMs();
     const [missing] = peers
       .flatMap((peer) => peer.watermarks.map((watermark) => ({ ...watermark, peer })))
-      .filter(({ epoch, upTo, untilMs }) => untilMs > wallMs && upTo > getWatermark(status, epoch))
+      .filter(({ epoch, upTo, untilMs }) => untilMs > nowMs && upTo > getWatermark(status, epoch))
       .sort((a, b) => b.epoch - a.epoch);
     if (missing === undefined) return;
     const { epoch, peer } = missing;

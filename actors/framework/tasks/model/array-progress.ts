@@ -127,6 +127,7 @@ export function toArrayView(progress: ArrayProgress): ArrayView {
     finished: ended - unsuccessful.size,
     unsuccessful: unsuccessful.size,
     ...(progress.held && ended < elements.count && { held: true }),
+    ...(progress.failures > 0 && { failures: progress.failures }),
     ...(progress.used && { used: progress.used }),
     ...(unsuccessful.size > 0 && { unsuccessfulIndices: formatUnsuccessful(progress) }),
   };

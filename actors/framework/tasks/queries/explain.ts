@@ -2,12 +2,14 @@ import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
 import type { Requirement } from '#protocol/resources/constraints.ts';
 import { containerConstraints } from '#protocol/tasks/spec/container-request.ts';
 import { markerFilePattern } from '#protocol/tasks/spec/task-info.ts';
 import type { ExplainReply } from '#protocol/tasks/task-views.ts';
 import { formatRequeue } from '#protocol/tasks/text/format-result.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import { findProducers } from '../files/files.ts';
 import { listPrerequisites } from '../lifecycle/prerequisites.ts';
 import { formatMissingDirectory } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
@@ -24,19 +26,35 @@ export interface ExplainDeps {
   readonly launches: LaunchHost;
   readonly clock: Clock;
   readonly caller: Caller;
+  readonly uses?: { hasLostArtifacts(task: Task): boolean } | undefined;
   /** Skips computing the queue position, which is expensive. */
   readonly skipQueuePosition?: boolean;
 }
 type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 
 export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
-  const reply = explainCurrentState(deps, task);
+  const reply = addLostInputs(deps, task, explainCurrentState(deps, task));
   const requeue = task.chart.isFinal ? undefined : findRequeue(task);
   if (requeue === undefined) return reply;
   const mayControl = mayControlTask(deps.caller, task);
   const cause = formatRequeue(mayControl ? requeue : { ...requeue, message: undefined });
   const summary = `it was requeued after attempt ${task.attempts} on ${task.attempt!.hostname}: ${cause}; ${reply.summary}`;
   return { ...reply, summary };
+}
+
+/** Tells a task that still has to fetch its inputs that an agent has evicted some of them. */
+function addLostInputs({ taskStore, uses }: ExplainDeps, task: Task, reply: ExplainReply) {
+  if (uses === undefined || task.chart.isFinal || (task.chart.isActive && !task.array))
+    return reply;
+  const lost = findProducers(taskStore, task)
+    .map(({ taskId }) => taskStore.findIfReadable(taskId as TaskId))
+    .find((producer) => producer && uses.hasLostArtifacts(producer));
+  if (lost === undefined) return reply;
+  return {
+    ...reply,
+    summary: `${reply.summary}; artifacts of ${lost.request.name} (task ${lost.order}), which it needs, were deleted for lack of disk space`,
+    remedy: `run task ${lost.order} again, and submit this task with a dependency on the new run`,
+  };
 }
 
 function explainCurrentState(deps: ExplainDeps, task: Task): ExplainReply {
@@ -151,7 +169,7 @@ function explainArray(deps: ExplainDeps, array: Task): ExplainReply {
     return { ...common, summary: `${counts}; ${describeHold(array)}`, waitingFor: 'release' };
   // No created element waits, for example because as many run as `atOnce` allows.
   if (next === undefined) return { ...common, summary: counts, waitingFor: 'end' };
-  const { taskId, state, summary, ...reply } = explainTask(deps, next);
+  const { taskId, state, summary, ...reply } = explainTask({ ...deps, uses: undefined }, next);
   return { ...reply, ...common, summary: `${counts}; next element: ${summary}` };
 }
 

@@ -5,8 +5,7 @@
 
 import type { CoordClient } from '#actors/client/contract.ts';
 import type { SecretStorage, SecretsInUse } from '#actors/client/system/bundled-framework.ts';
-import { RetentionClock } from '#actors/core/retention-clock.ts';
-import type { Clock, Logger, Random, Timer } from '#actors/ports/actor.ts';
+import type { Clock, Logger, Random, Timer, TrustedClock } from '#actors/ports/actor.ts';
 import type { Seal } from '#actors/shared/auth/seal.ts';
 import {
   countEntries,
@@ -22,6 +21,7 @@ import type { SecretReplica, SecretSet } from './replica.ts';
 
 export interface SecretManagerDeps {
   readonly clock: Clock;
+  readonly trustedClock: TrustedClock;
   readonly random: Random;
   readonly log: Logger;
   readonly client: CoordClient;
@@ -56,8 +56,8 @@ const REPLICATION_TIMEOUT_MS = 2_000;
 const MISSING_TIMEOUT_MS = 60_000;
 const COMPARE_AGAIN_MS = 1_000;
 const SWEEP_MS = 3_600_000;
-/** The first sweep is early, so that short leaderships sweep too. */
-const FIRST_SWEEP_MS = 60_000;
+/** Short, so that a brief leadership sweeps too, and so does a host that is mostly suspended. */
+const SWEEP_CHECK_MS = 60_000;
 
 const refusal = {
   code: 'TOO_MANY_REQUESTS',
@@ -76,7 +76,6 @@ export class SecretManager implements SecretStorage {
     ...refusal,
   });
   private readonly deps: SecretManagerDeps;
-  private readonly retentionClock: RetentionClock;
   private readonly replications = new Map<string, Replication>();
   /** The sets that all masters have acknowledged during this leadership. */
   private readonly replicated = new Set<string>();
@@ -87,7 +86,6 @@ export class SecretManager implements SecretStorage {
 
   constructor(deps: SecretManagerDeps) {
     this.deps = deps;
-    this.retentionClock = new RetentionClock(deps.clock);
     deps.copy.onStored = (id, masterId) => {
       this.replications.get(id)?.ackedBy.add(masterId);
       this.finishIfReplicated(id);
@@ -97,11 +95,11 @@ export class SecretManager implements SecretStorage {
   watchUse(inUse: SecretsInUse): void {
     this.inUse = inUse;
     this.compare();
-    this.sweepAfter(FIRST_SWEEP_MS);
+    this.scheduleSweep(0);
   }
 
   store(owner: string, variables: Readonly<Record<string, string>>, done: Done): void {
-    const { clock, random, seal, copy } = this.deps;
+    const { trustedClock, random, seal, copy } = this.deps;
     const sorted = Object.entries(variables).sort(([a], [b]) => (a < b ? -1 : 1));
     // The owner is part of the id; otherwise a user could test guesses against the ids of other
     // users' secrets.
@@ -119,7 +117,7 @@ export class SecretManager implements SecretStorage {
       done(id);
     } else {
       if (known === undefined) this.evictIfFull(sealed.length);
-      this.replicate({ id, sealed, usedAtMs: clock.wallMs() }, owner, done);
+      this.replicate({ id, sealed, usedAtMs: trustedClock.stampMs() }, owner, done);
     }
   }
 
@@ -225,7 +223,7 @@ export class SecretManager implements SecretStorage {
    * most once in `SWEEP_MS`, and the sweep allows for that lag.
    */
   private touch(set: SecretSet): void {
-    const usedAtMs = this.deps.clock.wallMs();
+    const usedAtMs = this.deps.trustedClock.stampMs();
     if (usedAtMs - set.usedAtMs >= SWEEP_MS)
       this.deps.copy.put({ ...set, usedAtMs }, () => undefined);
   }
@@ -270,16 +268,17 @@ export class SecretManager implements SecretStorage {
    * Only a recovered leader deletes sets, so a long cluster outage cannot expire the secrets of a
    * schedule.
    */
-  private sweepAfter(delayMs: number): void {
+  private scheduleSweep(dueAtUptimeMs: number): void {
     const { clock, copy } = this.deps;
-    clock.after(delayMs, () => {
-      this.sweepAfter(SWEEP_MS);
+    clock.after(SWEEP_CHECK_MS, () => {
+      if (clock.uptimeMs() < dueAtUptimeMs) return this.scheduleSweep(dueAtUptimeMs);
+      this.scheduleSweep(clock.uptimeMs() + SWEEP_MS);
       for (const [id, sinceMs] of this.missing)
         if (clock.monotonicMs() - sinceMs > SWEEP_MS) this.missing.delete(id);
       if (copy.size.sets === 0) return;
       const used = this.inUse!.listIds();
       for (const set of copy.all()) if (used.has(set.id)) this.touch(set);
-      const oldestMs = this.retentionClock.nowMs() - this.inUse!.keptMs - 2 * SWEEP_MS;
+      const oldestMs = this.deps.trustedClock.nowMs() - this.inUse!.keptMs - 2 * SWEEP_MS;
       this.drop(this.unused(used).filter(({ usedAtMs }) => usedAtMs < oldestMs));
       this.compare();
     });

@@ -1,0 +1,88 @@
+/**
+ * Decides when output and artifacts are deleted (decision 161). By age, the agent deletes only upon
+ * a leader's reply that says what is in use. A leader of release 1.3 gives none, so all is kept.
+ */
+
+import { pack } from '#protocol/core/codec.ts';
+import type { Subjects } from '#protocol/nats/subjects.ts';
+import { EVICTIONS_MAX, parseSubmission, type UseReply } from '#protocol/tasks/in-use.ts';
+import { RequestMultiplexer } from '../../client/request-multiplexer.ts';
+import { getTrustedClock } from '../../core/retention-clock.ts';
+import type { Ports } from '../../ports/actor.ts';
+import type { Seal } from '../../shared/auth/seal.ts';
+import type { Registration } from '../master/registration.ts';
+import type { DirectoryCollector } from './sandbox-gc.ts';
+
+const ASK_INTERVAL_MS = 60_000;
+const ASK_TIMEOUT_MS = 5_000;
+/** Removal takes some time to free the space. */
+const RECLAIM_PAUSE_MS = 5_000;
+
+export interface RetentionDeps extends Ports {
+  readonly seal: Seal;
+  readonly subjects: Subjects;
+  readonly registration: Pick<Registration, 'agentId' | 'epoch' | 'currentMaster'>;
+  readonly sandboxes: DirectoryCollector;
+  readonly artifacts: DirectoryCollector | undefined;
+  readonly keptMs: number;
+}
+
+export class Retention {
+  private readonly deps: RetentionDeps;
+  private readonly collectors: readonly DirectoryCollector[];
+  private requests: RequestMultiplexer | undefined;
+  /** The numbers of the tasks whose evicted artifacts no leader has heard of yet. */
+  private readonly evicted = new Set<number>();
+  private askedEpoch: number | undefined;
+  private askAtUptimeMs = 0;
+  private reclaimAtMs = 0;
+
+  constructor(deps: RetentionDeps) {
+    this.deps = deps;
+    this.collectors = [deps.sandboxes, deps.artifacts].filter((one) => one !== undefined);
+  }
+
+  /** Called periodically. Deletes early until `missingBytes` are freed; what is in use goes last. */
+  reclaimDisk(missingBytes: number): void {
+    const { clock, log, artifacts } = this.deps;
+    if (missingBytes === 0 || clock.monotonicMs() < this.reclaimAtMs) return;
+    this.reclaimAtMs = clock.monotonicMs() + RECLAIM_PAUSE_MS;
+    this.askAtUptimeMs = 0;
+    for (const isInUse of [false, true])
+      for (const collector of this.collectors) {
+        const names = collector.evict(missingBytes, isInUse);
+        if (names.length === 0) continue;
+        const kind = collector === artifacts ? 'artifacts' : 'sandboxes';
+        const fields = { removed: names.length, missingBytes, isInUse };
+        log.warn(`disk space is low: removed ${kind} early`, fields);
+        if (collector === artifacts)
+          for (const name of names) this.evicted.add(parseSubmission(name)!.number);
+        // The next call sees whether that was enough.
+        return;
+      }
+  }
+
+  /** Called periodically. A new leader is asked at once, because it needs the agents' clocks. */
+  askIfDue(): void {
+    const { clock, subjects, registration, keptMs } = this.deps;
+    const { agentId, epoch, currentMaster } = registration;
+    if (currentMaster === undefined) return;
+    if (epoch === this.askedEpoch && clock.uptimeMs() < this.askAtUptimeMs) return;
+    this.askedEpoch = epoch;
+    this.askAtUptimeMs = clock.uptimeMs() + Math.min(ASK_INTERVAL_MS, keptMs);
+    const trustedClock = getTrustedClock(this.deps);
+    const evicted = [...this.evicted].slice(0, EVICTIONS_MAX);
+    const signature = this.deps.seal.signAttempt(agentId);
+    const request = pack({ agentId, signature, keptMs, clock: trustedClock.report(), evicted });
+    this.requests ??= new RequestMultiplexer(this.deps);
+    this.requests.request(subjects.agentRequest('use'), request, ASK_TIMEOUT_MS, (outcome) => {
+      if (outcome.kind !== 'reply') return;
+      const reply = outcome.value as unknown as UseReply;
+      for (const number of evicted) this.evicted.delete(number);
+      trustedClock.onReport('leader', reply.clock);
+      const oldestMs = Math.min(reply.nowMs, trustedClock.nowMs()) - keptMs;
+      for (const collector of this.collectors)
+        if (collector.expire(oldestMs, reply)) this.askAtUptimeMs = 0;
+    });
+  }
+}

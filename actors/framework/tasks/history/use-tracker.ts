@@ -1,0 +1,264 @@
+/**
+ * Derives which tasks are in use, so that their records, output and artifacts stay (decision 161).
+ * A task is in use while its array, its workflow or a dependent task has not ended. Tasks are named
+ * by ranges of their numbers, so an array of a million elements costs one number.
+ */
+
+import { z } from 'zod';
+import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
+import { RecordStore } from '#actors/client/system/record-store.ts';
+import type { TreeReader } from '#actors/client/tree-reader.ts';
+import { getTrustedClock } from '#actors/core/retention-clock.ts';
+import { forEachInSteps } from '#actors/core/time-slicer.ts';
+import type { TrustedClock } from '#actors/ports/actor.ts';
+import { numberRanges } from '#protocol/agents/use-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { IndexSet } from '#protocol/tasks/arrays/index-ranges.ts';
+import { AUTOMATIC_KEY_PREFIX, DAY_MS } from '#protocol/tasks/history-api.ts';
+import {
+  EVICTIONS_MAX,
+  type NumberRanges,
+  parseSubmission,
+  type UseReport,
+  uniteRanges,
+} from '#protocol/tasks/in-use.ts';
+import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { deriveTaskId } from '../model/identity.ts';
+import { getSubmittedTask, type Task } from '../model/task.ts';
+import type { TaskStore } from '../store/task-store.ts';
+
+const REPORTED_RANGES_MAX = 2000;
+const STORED_RANGES_MAX = 200;
+/** With periods of a day, a last use is remembered for more than a year. */
+const PERIODS_MAX = 400;
+const RESOLVED_PER_TICK = 500;
+/** An end time that is older than this at its arrival may stem from a clock that is behind. */
+const LATE_END_MS = 60_000;
+const EVICTED = 'evicted';
+/** The tasks of one run of a job file, submitted or scheduled, share this part of their keys. */
+const WORKFLOW_KEY = new RegExp(`^(${AUTOMATIC_KEY_PREFIX}[^/]+(?=/)|cron/.+/\\d{10,}/\\d+)`);
+
+const storedUse = z.object({ numbers: numberRanges, usedAtMs: z.number().optional() });
+
+/** Exists while one of its tasks is in the tree, because the next may not be submitted yet. */
+interface Workflow {
+  readonly name: string;
+  /** Includes the tasks that are archived. */
+  numbers: NumberRanges;
+  readonly live: Set<Task>;
+  storedTasks: number;
+}
+
+export class UseTracker {
+  /**
+   * What a new leader could not derive from the tasks in the tree: the periods, the workflows of
+   * which a part is archived, and the evictions. Release 1.3 does not read these znodes.
+   */
+  readonly records = new RecordStore(treePaths.uses);
+  private readonly taskStore: TaskStore;
+  private readonly clock: TrustedClock;
+  private readonly periodMs: number;
+  /** What each live task refers to, and the request from which that was derived. */
+  private readonly references = new Map<Task, { request: Task['request']; numbers: number[] }>();
+  private readonly referenceCounts = new Map<number, number>();
+  /** The keys of `referenceCounts`. */
+  private readonly referenced = new IndexSet();
+  /** Live tasks with a dependency in a part of the history that this leader lacks. */
+  private readonly unresolved = new Set<Task>();
+  private readonly workflows = new Map<string, Workflow>();
+  private readonly workflowsByTask = new Map<Task, Workflow>();
+  /** By the start of a period: the uses that have ended in it, and when the last one did. */
+  private readonly periods = new Map<number, { numbers: NumberRanges; usedAtMs: number }>();
+  /** The uses that have ended in this turn. */
+  private released: NumberRanges[number][] = [];
+  private evicted = new Set<number>();
+  /** The trusted clock's stamp at the last tick, which spares a reading for each task. */
+  private tickAtMs: number;
+
+  /** `keptMs` is the time for which a record stays complete after its last use. */
+  constructor({ ports }: Pick<BundledDeps, 'ports'>, taskStore: TaskStore, keptMs: number) {
+    this.taskStore = taskStore;
+    this.clock = getTrustedClock(ports);
+    this.tickAtMs = this.clock.stampMs();
+    this.periodMs = Math.min(DAY_MS, Math.ceil(keptMs / 7) || 1);
+  }
+
+  recover(reader: TreeReader): void {
+    this.records.recoverAll(reader, (name, stored) => {
+      if (name === EVICTED) this.evicted = new Set(z.array(z.int()).parse(stored));
+      else {
+        const { numbers, usedAtMs } = storedUse.parse(stored);
+        if (usedAtMs === undefined) this.getWorkflow(name).numbers = numbers;
+        else this.periods.set(z.int().parse(Number(name)), { numbers, usedAtMs });
+      }
+    });
+  }
+
+  /** Call when all recovered tasks are in the store, before any of them changes. */
+  *restore(tasks: readonly Task[]): Steps<void> {
+    yield* forEachInSteps(tasks, (task) => this.track(task));
+    for (const workflow of this.workflows.values()) this.dropIfArchived(workflow);
+    this.taskStore.changeListeners.push((task) => this.onChanged(task));
+    this.taskStore.removalListeners.push((task) => this.onRemoved(task));
+  }
+
+  tick(): void {
+    this.tickAtMs = this.clock.stampMs();
+    for (const task of [...this.unresolved.values().take(RESOLVED_PER_TICK)]) this.resolve(task);
+  }
+
+  /** Returns what live work refers to now. */
+  listLive(): NumberRanges {
+    const workflows = this.workflows.values().filter(({ live }) => live.size > 0);
+    const ranges = [...this.referenced.ranges(), ...workflows.flatMap(({ numbers }) => numbers)];
+    return uniteRanges(ranges, REPORTED_RANGES_MAX);
+  }
+
+  /** Returns what must stay, for someone who keeps things for `keptMs` after their last use. */
+  report(keptMs: number, live = this.listLive()): UseReport {
+    const nowMs = this.clock.nowMs();
+    const recent = this.periods.values().filter(({ usedAtMs }) => usedAtMs >= nowMs - keptMs);
+    const ranges = [...live, ...this.released, ...recent.flatMap(({ numbers }) => numbers)];
+    const inUse = uniteRanges(ranges, REPORTED_RANGES_MAX);
+    return { nowMs: this.unresolved.size > 0 ? 0 : nowMs, inUse };
+  }
+
+  /** Records that an agent has deleted the artifacts of these tasks for lack of space. */
+  addEvicted(numbers: readonly number[]): void {
+    if (numbers.length === 0) return;
+    // An agent may evict thousands of unused ones, which must not displace one that is awaited.
+    const all = [...this.evicted, ...numbers];
+    all.sort((a, b) => +this.referenceCounts.has(a) - +this.referenceCounts.has(b));
+    this.evicted = new Set(all.slice(-EVICTIONS_MAX));
+    this.records.put(EVICTED, [...this.evicted]);
+  }
+
+  hasLostArtifacts(task: Task): boolean {
+    return listNumbers(task).some((number) => this.evicted.has(number));
+  }
+
+  /** Stores the uses that have ended in this turn. Call before taking the changes of `records`. */
+  flush(): void {
+    if (this.released.length === 0) return;
+    const nowMs = this.clock.stampMs();
+    const startMs = nowMs - (nowMs % this.periodMs);
+    const { numbers = [], usedAtMs = 0 } = this.periods.get(startMs) ?? {};
+    const period = {
+      numbers: uniteRanges([...numbers, ...this.released], STORED_RANGES_MAX),
+      usedAtMs: Math.max(usedAtMs, nowMs),
+    };
+    this.released = [];
+    this.periods.set(startMs, period);
+    this.records.put(String(startMs), period);
+    if (this.periods.size <= PERIODS_MAX) return;
+    const oldest = Math.min(...this.periods.keys());
+    this.periods.delete(oldest);
+    this.records.delete(String(oldest));
+  }
+
+  private onChanged(task: Task): void {
+    this.track(task);
+    const { chart, order, endedAtMs, array, element } = task;
+    // The task would expire early by its own end time, so its age counts from now.
+    if (chart.isFinal && endedAtMs! < this.tickAtMs - LATE_END_MS)
+      this.released.push([order, order]);
+    // The task was requeued, and stores its artifacts again.
+    if (!chart.isFinal && !array && !element && this.evicted.delete(order))
+      this.records.put(EVICTED, [...this.evicted]);
+  }
+
+  private track(task: Task): void {
+    const { chart, request, array, element, changed } = task;
+    // An element's array stands for it, unless it was given dependencies of its own.
+    if (element !== undefined && changed === undefined) return;
+    const known = this.references.get(task);
+    if (chart.isFinal) this.release(task);
+    else if (known ? known.request !== request : array || request.dependsOn.length > 0)
+      this.resolve(task);
+    const workflow = this.workflowsByTask.get(task) ?? this.joinWorkflow(task);
+    if (!chart.isFinal) workflow?.live.add(task);
+    else if (workflow?.live.delete(task) && workflow.live.size === 0) {
+      const others = workflow.numbers.filter((range) => range.some((end) => end !== task.order));
+      this.released.push(...others);
+    }
+  }
+
+  private resolve(task: Task): void {
+    const before = this.references.get(task)?.numbers ?? [];
+    const numbers = listNumbers(task);
+    this.unresolved.delete(task);
+    for (const { taskId } of normalizeDependencies(task.request))
+      try {
+        const dependency = this.taskStore.findStrictly(taskId);
+        if (dependency !== undefined) numbers.push(...listNumbers(dependency));
+      } catch (error) {
+        if (!(error instanceof MesozooError)) throw error;
+        // Another master may have the dependency. Until we know its number, nothing expires.
+        this.unresolved.add(task);
+      }
+    this.references.set(task, { request: task.request, numbers });
+    this.count(numbers, 1);
+    this.count(before, -1);
+  }
+
+  private release(task: Task): void {
+    this.count(this.references.get(task)?.numbers ?? [], -1);
+    this.references.delete(task);
+    this.unresolved.delete(task);
+  }
+
+  private count(numbers: readonly number[], change: 1 | -1): void {
+    for (const number of numbers) {
+      const count = (this.referenceCounts.get(number) ?? 0) + change;
+      this.referenceCounts.set(number, count);
+      this.referenced.add(number);
+      if (count > 0) continue;
+      this.referenceCounts.delete(number);
+      this.referenced.delete(number);
+      this.released.push([number, number]);
+    }
+  }
+
+  private joinWorkflow(task: Task): Workflow | undefined {
+    const [key] = WORKFLOW_KEY.exec(task.request.idempotencyKey ?? '') ?? [];
+    if (key === undefined) return undefined;
+    const workflow = this.getWorkflow(deriveTaskId(key, task.owner));
+    // A task with its own key in the job file shows only as a dependency of the others.
+    const numbers = this.references.get(task)?.numbers ?? [task.order];
+    const added = numbers.map((number) => [number, number] as const);
+    workflow.numbers = uniteRanges([...workflow.numbers, ...added], STORED_RANGES_MAX);
+    workflow.storedTasks += 1;
+    this.workflowsByTask.set(task, workflow);
+    return workflow;
+  }
+
+  private getWorkflow(name: string): Workflow {
+    if (!this.workflows.has(name))
+      this.workflows.set(name, { name, numbers: [], live: new Set(), storedTasks: 0 });
+    return this.workflows.get(name)!;
+  }
+
+  private onRemoved(task: Task): void {
+    const workflow = this.workflowsByTask.get(task);
+    if (workflow === undefined) return;
+    this.workflowsByTask.delete(task);
+    workflow.storedTasks -= 1;
+    this.records.put(workflow.name, { numbers: workflow.numbers });
+    this.dropIfArchived(workflow);
+  }
+
+  private dropIfArchived({ name, storedTasks }: Workflow): void {
+    if (storedTasks > 0) return;
+    this.workflows.delete(name);
+    this.records.delete(name);
+  }
+}
+
+/** The retry of an array stores its artifacts with those of the first run, under that number. */
+function listNumbers(task: Task): number[] {
+  const earlier = getSubmittedTask(task).array?.artifacts?.earlier;
+  const first = earlier && parseSubmission(earlier.submission);
+  return first === undefined ? [task.order] : [task.order, first.number];
+}

@@ -1,0 +1,28 @@
+/** The endpoint on which an agent asks the leader what it may delete (decision 161). */
+
+import { z } from 'zod';
+import { defineEndpoint, replyType } from '../core/endpoint.ts';
+import { EVICTIONS_MAX, type UseReply } from '../tasks/in-use.ts';
+
+export const clockReport = z.object({ wallMs: z.number(), isProven: z.boolean() });
+export const numberRanges = z.array(z.tuple([z.int(), z.int()]).readonly()).readonly();
+
+export const useEndpoints = {
+  'agent.request.use': defineEndpoint({
+    description: 'Tells an agent the trusted time, and whose output and artifacts are in use.',
+    request: z.strictObject({
+      agentId: z.string().max(256),
+      signature: z.string().max(64).describe("Of `agentId`, with the key of the agent's host"),
+      keptMs: z.number().min(0).describe('For how long the agent keeps files after their last use'),
+      clock: clockReport.optional().describe("The agent's time, unless it doubts its clock"),
+      evicted: z
+        .array(z.int().min(0))
+        .max(EVICTIONS_MAX)
+        .describe('The numbers of the tasks whose artifacts it has deleted for lack of space'),
+    }),
+    reply: replyType<UseReply>(),
+    permission: 'agent',
+    audit: 'none',
+    webUi: false,
+  }),
+};
