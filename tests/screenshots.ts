@@ -67,7 +67,7 @@ async function saveImage(page: Page, name: string): Promise<void> {
 
 async function captureOverview(browser: Browser, url: string): Promise<void> {
   const { page, see, close } = await openClusterPage(browser, url, { width: WIDTH, height: 760 });
-  await see('(lint) failed', '.alerts');
+  await see('(lint) failed', '.failures');
   await see('evaluate', '.my-tasks');
   await see('Success rate');
   await see('Policy:');

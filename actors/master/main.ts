@@ -115,7 +115,7 @@ void runProcess({
           http: guarded,
           requiresCredentials: () => !isSingleUser && !anonymousProbe.isAllowed(),
           digest,
-          describeOtherClusters: () => filter.warnings(),
+          describeOtherClusters: () => filter.listProblems(),
           executor: config.executor,
           policy: config.policy,
           electionDelayMs: (config.electionDelaySeconds ?? 0) * 1000,

@@ -88,7 +88,8 @@ test.each([false, true])(
     expect(lab.listProblems()).toMatchObject([
       {
         code: 'TASK_HELD',
-        message: expect.stringMatching(/^task 1 \(poison\).*mesozoo release 1/),
+        message: expect.stringMatching(/^task 1 \(poison\)/),
+        remedy: expect.stringContaining('mesozoo release 1'),
       },
     ]);
     expect(findUpgradeObstacle([], lab.readState())).toBeUndefined();
@@ -116,7 +117,7 @@ test('on a single host, the elements of an array take turns', () => {
   agents[0]!.finish(cluster.get(innocent).attempt!.attemptId as never);
   cluster.run(500);
   expect(lab.crashWhileRunning(poison)).toBe(2);
-  expect(lab.listProblems()[0]!.message).toMatch(/mesozoo release 1_\d"/);
+  expect(lab.listProblems()[0]!.remedy).toMatch(/mesozoo release 1_\d"/);
   cluster.ask('task.release', { taskId: array });
   cluster.run(500);
   expect(lab.findAgent(poison)).toBeDefined();

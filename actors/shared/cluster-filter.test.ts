@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { readKeyring } from '#protocol/auth/keyring.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import type { Delivery } from '../ports/actor.ts';
 import { VirtualWorld } from '../testing/virtual-world.ts';
 import { ClusterFilter, type ServerIdentity } from './cluster-filter.ts';
@@ -38,7 +39,7 @@ test.each([
   world.run(10);
   for (const { received, filter } of servers) {
     expect(received).toHaveLength(isOwn ? subjects.length : 0);
-    expect(filter.warnings()).toHaveLength(isOwn ? 0 : 1);
+    expect(filter.listProblems()).toHaveLength(isOwn ? 0 : 1);
   }
 });
 
@@ -49,9 +50,11 @@ test('a requester learns who has ignored it, until that server is silent', () =>
   master.transport.publish('mz.session.open', PAYLOAD, { reply: master.transport.inbox });
   world.run(10);
   expect([...master.received, ...coord.received]).toEqual([]);
-  expect(master.filter.warnings().join()).toMatch(/^the cluster a .* the cluster b \(coord-1\)/);
+  expect(master.filter.listProblems().map(formatProblem).join()).toMatch(
+    /^the cluster a .* the cluster b \(coord-1\)/,
+  );
   world.run(20_000);
-  expect(master.filter.warnings()).toEqual([]);
+  expect(master.filter.listProblems()).toEqual([]);
 });
 
 test('the warning about a server with a wrong secret names that setting', () => {
@@ -60,7 +63,9 @@ test('the warning about a server with a wrong secret names that setting', () => 
   const agent = startServer(world, { name: 'worker', digest: 'mistyped' });
   agent.transport.publish('mz.agent.request.leader', PAYLOAD);
   world.run(10);
-  expect(master.filter.warnings().join()).toMatch(/ignores worker.*MESOZOO_SYSTEM_SECRET/);
+  expect(master.filter.listProblems().map(formatProblem).join()).toMatch(
+    /ignores worker.*MESOZOO_SYSTEM_SECRET/,
+  );
 });
 
 test('a client sees no header, is always heard without one, and cannot raise a warning', () => {
@@ -77,5 +82,5 @@ test('a client sees no header, is always heard without one, and cannot raise a w
   world.run(10);
   expect(senders).toEqual([undefined, undefined]);
   expect(master.received).toHaveLength(1);
-  expect(master.filter.warnings()).toEqual([]);
+  expect(master.filter.listProblems()).toEqual([]);
 });

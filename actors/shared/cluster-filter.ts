@@ -3,8 +3,10 @@
  * names its cluster in what it sends to other servers, and drops what names another cluster. This
  * guards against accidents only: NATS' permissions decide who may pose as a server.
  */
+
 import { createHmac } from 'node:crypto';
 import { readKeyring, type SecretSource } from '#protocol/auth/keyring.ts';
+import { createMasterWarning, type Problem } from '#protocol/cluster/problems.ts';
 import { isPeerSubject, isReplySubject, isSharedRequestSubject } from '#protocol/nats/subjects.ts';
 import type { Delivery, Ports, Transport } from '../ports/actor.ts';
 import { overrideTransport } from './transport-override.ts';
@@ -78,8 +80,8 @@ export class ClusterFilter {
     });
   }
 
-  /** Returns one warning for each other cluster that was heard recently. */
-  warnings(): string[] {
+  /** Returns one problem for each other cluster that was heard recently. */
+  listProblems(): Problem[] {
     this.forgetSilentServers();
     const byCluster = Map.groupBy(this.foreignServers.values(), ({ clusterId }) => clusterId);
     // Not "this cluster", because the reader may have meant to ask the other one.
@@ -88,8 +90,15 @@ export class ClusterFilter {
       const names = servers.map(({ name }) => name).sort();
       if (names.length > LISTED_NAMES_MAX) names.splice(LISTED_NAMES_MAX, names.length, '…');
       if (clusterId === '')
-        return `${own} ignores ${names.join(', ')}, whose system secret differs: correct MESOZOO_SYSTEM_SECRET there, or give a second cluster its own NATS account`;
-      return `${own} shares its NATS account with the cluster ${clusterId} (${names.join(', ')}). The servers ignore each other, but a client's request can reach either cluster, or both: stop one, or give it another account`;
+        return createMasterWarning('cluster/unknown', {
+          message: `${own} ignores ${names.join(', ')}, whose system secret differs`,
+          remedy:
+            'correct MESOZOO_SYSTEM_SECRET there, or give a second cluster its own NATS account',
+        });
+      return createMasterWarning(`cluster/${clusterId}`, {
+        message: `${own} shares its NATS account with the cluster ${clusterId} (${names.join(', ')}). The servers ignore each other, but a client's request can reach either cluster, or both`,
+        remedy: 'stop one, or give it another account',
+      });
     });
   }
 

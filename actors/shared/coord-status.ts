@@ -4,10 +4,13 @@
  */
 
 import { type CoordReport, listSilentCoords } from '#protocol/cluster/health.ts';
+import { record, text } from '#protocol/core/checks.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Clock, Delivery, Logger, Subscription, Timer, Transport } from '../ports/actor.ts';
+
+const isProblemText = record({ message: text(1_000), remedy: text(1_000) });
 
 export interface CoordStatusDeps {
   readonly transport: Transport;
@@ -88,8 +91,8 @@ export class CoordStatusCollector {
         observers,
         version,
         ...(reply.requiresLogin && { requiresLogin: true }),
-        ...(reply.dataWarning && { dataWarning: reply.dataWarning }),
-        ...(reply.sessionWarning && { sessionWarning: reply.sessionWarning }),
+        ...(isProblemText(reply.dataWarning) && { dataWarning: reply.dataWarning }),
+        ...(isProblemText(reply.sessionWarning) && { sessionWarning: reply.sessionWarning }),
         ...(reply.clientAddress && { clientAddress: reply.clientAddress }),
       });
     } catch (error) {

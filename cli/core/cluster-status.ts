@@ -3,10 +3,12 @@
  * from the znode tree.
  */
 
+import { mapHostNames } from '#protocol/cluster/agent-problems.ts';
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import { assessHealth, type CoordReport, type Health } from '#protocol/cluster/health.ts';
 import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { listServiceProblems } from '#protocol/services/service-alerts.ts';
 import type { ServiceSummary } from '#protocol/services/service-views.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
@@ -73,7 +75,10 @@ export async function readHealth(
     status.coordsRespond || coords.some(({ role, isServing }) => role === 'leading' && isServing);
   const electedHost = status.masters.find(({ isLeader }) => isLeader)?.hostname;
   const services = listing?.services;
-  const health = assessHealth({ coords, hasQuorum, electedHost, state: status.state, services });
+  const nowMs = connection.ports.clock.wallMs();
+  const hostNames = mapHostNames(status.state ?? { agents: [] });
+  const serviceProblems = listServiceProblems(services ?? [], hostNames, nowMs);
+  const health = assessHealth({ ...status, coords, hasQuorum, electedHost, serviceProblems });
   return { ...status, coords, health, services };
 }
 

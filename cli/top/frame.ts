@@ -1,6 +1,7 @@
 /** Renders one frame of `mesozoo top` from a model and a screen size. A pure function. */
 
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
+import { groupByCause, isMuted } from '#protocol/cluster/problems.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import { isFinal, type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import { formatState } from '../format/labels.ts';
@@ -19,6 +20,8 @@ import {
 } from './sections.ts';
 import { createPainter, cutLine, divideRows, fitCell, justify, type Paint } from './text.ts';
 import { keysHelp, type View } from './view.ts';
+
+const PROBLEMS_SHOWN = 3;
 
 export interface Model {
   readonly cluster: string;
@@ -119,6 +122,13 @@ function renderSummary(
         `wait p50 ${seconds(secondsP50)}, p99 ${seconds(secondsP99)}; success ${formatPercent(metrics.taskSuccessRate)}`,
     );
   }
+  const problems = groupByCause(state?.problems ?? []).filter((one) => !isMuted(one));
+  for (const { severity, message } of problems.splice(0, PROBLEMS_SHOWN))
+    lines.push(
+      label('Problem') + paint(severity === 'warning' ? 'yellow' : 'red', sanitize(message)),
+    );
+  if (problems.length > 0)
+    lines.push(`${label('')}and ${problems.length} more: see "mesozoo status"`);
   return lines;
 }
 

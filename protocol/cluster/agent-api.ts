@@ -13,8 +13,8 @@ import {
 import { limits } from '../core/limits.ts';
 import { roleName } from '../resources/mesos-resources.ts';
 import type { Resources } from '../resources/resources.ts';
+import { listAgentProblems } from './agent-problems.ts';
 import type { AgentView, DrainView } from './cluster-api.ts';
-import { listAgentProblems } from './health.ts';
 
 /** One year. A larger value is assumed to be in the wrong unit. */
 const WITHIN_SECONDS_MAX = 365 * 86_400;

@@ -77,12 +77,10 @@ export interface ClusterState {
   /** Includes those that are down. An agent that was started by hand belongs to none. */
   readonly hosts?: readonly HostSummary[];
   readonly frameworks: readonly FrameworkView[];
-  /** Conditions that need an operator's attention. */
+  /** The problems of the servers, which halt an upgrade. `problems` has these and the next four. */
   readonly warnings?: readonly string[];
   /** Recently refused copies of hosts or servers. They degrade the health, but halt no upgrade. */
   readonly copyWarnings?: readonly string[];
-  /** Tasks that are held at a limit of requeues. They degrade the health, but halt no upgrade. */
-  readonly holdWarnings?: readonly string[];
   /** Volumes that are lost or nearly full. They concern their owners, not the cluster's health. */
   readonly volumeWarnings?: readonly string[];
   /** The same warnings, with their volumes. */
@@ -92,12 +90,6 @@ export interface ClusterState {
    * health, which would halt an upgrade.
    */
   readonly imageWarnings?: readonly string[];
-  /**
-   * Shared tables that are nearly full, users who have nearly used up a share, and configuration keys
-   * whose znodes a client has taken. These do not degrade the cluster's health either, or any user
-   * could halt an upgrade.
-   */
-  readonly sharingWarnings?: readonly string[];
   /** The most severe first. A leader of release 1.3 has no such list. */
   readonly problems?: readonly Problem[];
   /** Submitted tasks by state. */

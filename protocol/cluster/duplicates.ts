@@ -1,6 +1,8 @@
 /** How the refusal of a second host or server with one identity is reported (decision 137). */
+
 import { type Checked, matching, record, text } from '../core/checks.ts';
 import { MesozooError } from '../core/errors.ts';
+import { createMasterWarning, formatProblem, type Problem } from './problems.ts';
 
 const LOCATION_LENGTH_MAX = 320;
 
@@ -17,10 +19,14 @@ export function formatLocation({ hostname, ip }: { hostname: string; ip?: string
   return whole.replace(/[^ -~]/g, '?').slice(0, LOCATION_LENGTH_MAX);
 }
 
-export function describeDuplicate({ name, holder, refused }: DuplicateReport): string {
-  return `${name} is already running on ${holder}, so its copy on ${refused} was refused: give that machine an empty data directory of its own, and add it to the cluster again. If it is the original, keep its data, stop the other one, and start it again`;
+export function describeDuplicate({ name, holder, refused }: DuplicateReport): Problem {
+  return createMasterWarning(`copy/${name.replaceAll(' ', '/')}`, {
+    message: `${name} is already running on ${holder}, so its copy on ${refused} was refused`,
+    remedy:
+      'give that machine an empty data directory of its own, and add it to the cluster again. If it is the original, keep its data, stop the other one, and start it again',
+  });
 }
 
 export function createDuplicateError(report: DuplicateReport): MesozooError {
-  return new MesozooError('DUPLICATE_IDENTITY', describeDuplicate(report));
+  return new MesozooError('DUPLICATE_IDENTITY', formatProblem(describeDuplicate(report)));
 }

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { assessHealth, type CoordReport } from './health.ts';
+import { assessHealth, type CoordReport, findUpgradeObstacle, formatHealth } from './health.ts';
+import { formatProblem, type Problem } from './problems.ts';
 
 const coord = (id: number, fields: Partial<CoordReport> = {}): CoordReport => ({
   ...{ id, role: 'following', ballot: 257, decidedUpTo: 9, zxid: 9, isServing: true },
@@ -22,7 +23,7 @@ test.each([
 });
 
 test.each([
-  ['degraded', /^coord 3 does not answer: no further coord may fail$/, [coord(1), coord(2)]],
+  ['degraded', /^coord 3 does not answer: no further coord may fail: /, [coord(1), coord(2)]],
   ['degraded', /^coord 3 has no vote.*no further/, [coord(1), coord(2), wiped(3)]],
   ['degraded', /^coord 3 does not serve/, all.with(2, coord(3, { isServing: false }))],
   ['degraded', /^coord 4 does not answer: 1 more/, all.with(0, coord(1, { observers: [4] }))],
@@ -32,15 +33,14 @@ test.each([
   ['unavailable', /none responds/, []],
   ['unavailable', /a majority responds(?!.*recover)/, all],
 ])('%s: %s', (status, message, coords) => {
-  expect(assessHealth({ coords, hasQuorum: status === 'degraded', state })).toMatchObject({
-    status,
-    problems: [{ message: expect.stringMatching(message) }],
-  });
+  const health = assessHealth({ coords, hasQuorum: status === 'degraded', state });
+  expect(health.status).toBe(status);
+  expect(health.problems.map(formatProblem)).toEqual([expect.stringMatching(message)]);
 });
 
 test('a silent leader beside a silent coord suggests a missing route', () => {
   const describe = (coords: CoordReport[]) =>
-    assessHealth({ coords, hasQuorum: true, electedHost: 'a', state: undefined }).problems.at(-1);
+    assessHealth({ coords, hasQuorum: true, electedHost: 'a', state: undefined }).problems[0];
   expect(describe(all.slice(1))?.message).toMatch(/master on a .*no route/);
   expect(describe(all)?.message).toMatch(/no leading master/);
 });
@@ -48,7 +48,7 @@ test('a silent leader beside a silent coord suggests a missing route', () => {
 test('the worst problem decides', () => {
   expect(assessHealth({ coords: all.slice(1), hasQuorum: true, state: undefined })).toMatchObject({
     status: 'unavailable',
-    problems: [{ code: 'COORD_FAILED' }, { code: 'NO_MASTER' }],
+    problems: [{ code: 'NO_MASTER' }, { code: 'COORD_FAILED' }],
   });
 });
 
@@ -62,7 +62,7 @@ test('warnings and unreachable agents degrade the cluster, unless the agent was 
   expect(health).toMatchObject({
     status: 'degraded',
     problems: [
-      { message: '1 agent is unreachable, on a: see "mesozoo agent ls"' },
+      { message: 'an agent is unreachable, on a', status: 'degraded', host: 'a' },
       { message: 'w' },
     ],
   });
@@ -79,4 +79,20 @@ test('a launch problem names its host, unless that is drained', () => {
     status: 'degraded',
     problems: [{ message: 'host gpu cannot start some tasks: /home hangs' }],
   });
+});
+
+test('warnings and muted problems leave the cluster healthy, but a mute permits no upgrade', () => {
+  const text = { message: 'm', remedy: 'r' };
+  const problems: Problem[] = [
+    { code: 'COORD_FAILED', severity: 'degraded', object: 'coords', mutedUntilMs: 1, ...text },
+    { code: 'DISK_FILLING', severity: 'warning', object: 'host/a', ...text },
+  ];
+  const state = { agents: [], problems };
+  const describe = (coords: CoordReport[]) =>
+    formatHealth(assessHealth({ coords, hasQuorum: true, state }));
+  expect(describe(all.slice(1))).toBe('healthy, with 1 warning and 1 muted problem');
+  expect(findUpgradeObstacle(all.slice(1), state)?.code).toBe('COORD_FAILED');
+  // The leader has yet to notice that the coord is back.
+  expect(describe(all)).toBe('healthy, with 1 warning');
+  expect(findUpgradeObstacle(all, state)).toBeUndefined();
 });

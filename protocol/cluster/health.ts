@@ -1,33 +1,36 @@
-/** Assesses a cluster's health from what its processes report (decision 76). */
+/**
+ * Assesses a cluster's health: the leader's list of problems, and what the caller sees of the
+ * coords and the election, which no leader can report when it matters (decisions 76 and 159).
+ */
 
-import type { AgentView } from './cluster-api.ts';
-import type { HostView } from './host-api.ts';
+import { type HostReports, listHostProblems } from './agent-problems.ts';
+import type { ClusterState } from './cluster-api.ts';
+import {
+  compareSeverity,
+  createMasterWarning,
+  getProblemKey,
+  isMuted,
+  type Problem,
+  type ProblemCode,
+  type ProblemText,
+  type Severity,
+} from './problems.ts';
 
 /** `degraded`: requests are served, but something has failed. `unavailable`: they are not. */
 export type HealthStatus = 'healthy' | 'degraded' | 'unavailable';
 
-export interface Problem {
-  readonly status: Exclude<HealthStatus, 'healthy'>;
-  readonly code:
-    | 'NO_QUORUM'
-    | 'NO_MASTER'
-    | 'COORD_FAILED'
-    | 'COORD_WARNING'
-    | 'AGENT_UNREACHABLE'
-    | 'AGENT_FAULT'
-    | 'SERVICE_DEGRADED'
-    | 'TASK_HELD'
-    | 'MASTER_WARNING';
-  /** Names the cause and the next step. May contain host names, which agents choose. */
-  readonly message: string;
+/** A problem in `status --json`, which also has the fields of release 1.3. */
+export interface HealthProblem extends Problem {
+  /** The same as `severity`. */
+  readonly status: Severity;
   /** The name of the host that is down. */
   readonly host?: string;
 }
 
 export interface Health {
-  /** That of the worst problem. */
+  /** That of the worst problem that is not muted. A warning leaves the cluster healthy. */
   readonly status: HealthStatus;
-  readonly problems: readonly Problem[];
+  readonly problems: readonly HealthProblem[];
 }
 
 /** A coord's reply to `mz.quorum.state`. */
@@ -48,18 +51,12 @@ export interface CoordReport {
   /** Whether its ZooKeeper port refuses clients without a login. Release 1.3 cannot. */
   readonly requiresLogin?: boolean | undefined;
   /** Set if the clients' znodes, or the sessions, are near their limit. */
-  readonly dataWarning?: string | undefined;
-  readonly sessionWarning?: string | undefined;
+  readonly dataWarning?: ProblemText | undefined;
+  readonly sessionWarning?: ProblemText | undefined;
 }
 
-type AgentProblems = Pick<AgentView, 'fault' | 'launchProblems'>;
-type AgentReport = AgentProblems & Pick<AgentView, 'agentId' | 'hostname' | 'state' | 'drain'>;
-
-interface ServiceReport {
-  readonly name: string;
-  /** The state of machines/services/service.ts. */
-  readonly state: string;
-}
+type LeaderState = HostReports &
+  Pick<ClusterState, 'problems' | 'warnings' | 'copyWarnings' | 'volumeAlerts' | 'imageWarnings'>;
 
 export interface HealthInput {
   /** The coords that have replied. */
@@ -69,123 +66,103 @@ export interface HealthInput {
   /** The host of the master that is first in the election, if the caller has read that. */
   readonly electedHost?: string | undefined;
   /** The leading master's state; undefined if none responds. */
-  readonly state:
-    | {
-        readonly agents: readonly AgentReport[];
-        readonly hosts?: readonly Pick<HostView, 'name' | 'agents' | 'outage'>[];
-        readonly warnings?: readonly string[];
-        readonly copyWarnings?: readonly string[];
-        readonly holdWarnings?: readonly string[];
-      }
-    | undefined;
-  readonly services?: readonly ServiceReport[] | undefined;
+  readonly state: LeaderState | undefined;
+  /** Read only with a leader of release 1.3, which does not assess its services. */
+  readonly serviceProblems?: Iterable<Problem>;
 }
 
 const ROLES_WITHOUT_VOTE = ['recovering', 'catchingUp', 'observing'];
-const LISTED_HOSTS_MAX = 5;
-const SERVICE_FAILURES: Readonly<Record<string, string>> = {
-  degraded: 'is degraded',
-  crashLoop: 'is in a crash loop',
-  failed: 'has failed',
-};
+const COORD_CODES: readonly ProblemCode[] = ['COORD_FAILED', 'COORD_WARNING'];
 
 export function assessHealth(input: HealthInput): Health {
-  const { coords, hasQuorum, electedHost, state, services = [] } = input;
-  const problems = findQuorumProblems(coords, hasQuorum);
-  if (hasQuorum && state === undefined)
-    problems.push({
-      status: 'unavailable',
-      code: 'NO_MASTER',
-      message:
-        // A master is elected but does not answer us, and neither does some coord. That suggests a
-        // failed host or route, and not a missing master.
-        electedHost !== undefined && listSilentCoords(coords).length > 0
-          ? `the leading master on ${electedHost} does not respond: that host is down, or this NATS server has no route to it. Run "mesozoo status" on another host`
-          : 'the coords respond, but there is no leading master: start one, or see its log',
-    });
-  for (const message of listCoordWarnings(coords)) problems.push(degrade('COORD_WARNING', message));
-  if (state !== undefined) problems.push(...findHostProblems(state));
-  for (const message of [...(state?.warnings ?? []), ...(state?.copyWarnings ?? [])])
-    problems.push(degrade('MASTER_WARNING', message));
-  for (const message of state?.holdWarnings ?? []) problems.push(degrade('TASK_HELD', message));
-  problems.push(...services.flatMap(findServiceProblem));
-  const worst = problems.find(({ status }) => status === 'unavailable') ?? problems[0];
-  return { status: worst?.status ?? 'healthy', problems };
+  const { coords, hasQuorum, state } = input;
+  const listed = state ? (state.problems ?? [...deriveProblems(state, input)]) : [];
+  // The leader asks the coords only every few seconds. A script that restarts them one at a time
+  // needs the present state, so the replies that we have just received replace the leader's.
+  const ofCoords = listCoordProblems(coords, hasQuorum).map((problem) => ({
+    ...listed.find((one) => getProblemKey(one) === getProblemKey(problem)),
+    ...problem,
+  }));
+  const problems = [
+    ...ofCoords,
+    ...(hasQuorum && state === undefined ? [describeMissingLeader(input)] : []),
+    ...listed.filter(({ code }) => !COORD_CODES.includes(code)),
+  ].sort(compareSeverity);
+  const worst = problems.find((one) => !isMuted(one))?.severity ?? 'warning';
+  return {
+    status: worst === 'warning' ? 'healthy' : worst,
+    problems: problems.map(toHealthProblem),
+  };
+}
+
+/** Returns, for example, `healthy, with 2 warnings and 1 muted problem`. */
+export function formatHealth({ status, problems }: Health): string {
+  const warnings = problems.filter((one) => one.severity === 'warning' && !isMuted(one));
+  const parts = Object.entries({ warning: warnings, 'muted problem': problems.filter(isMuted) })
+    .filter(([, { length }]) => length > 0)
+    .map(([noun, { length }]) => `${length} ${noun}${length === 1 ? '' : 's'}`);
+  return parts.length === 0 ? status : `${status}, with ${parts.join(' and ')}`;
 }
 
 /**
- * Returns a problem that makes it unsafe to restart a host. A fault of a host or service does not,
- * and the upgrade or rollback may be its cure. Nor does a copy that was refused, a held task, or a
- * limit that clients have reached.
+ * Returns a problem that makes it unsafe to restart a host, even if it is muted. A fault of a host
+ * or service does not, and the upgrade or rollback may be its cure. Nor does a copy that was
+ * refused, or anything that a user can cause.
  */
 export function findUpgradeObstacle(coords: readonly CoordReport[], state: HealthInput['state']) {
-  const input = {
-    coords,
-    hasQuorum: true,
-    state: state && { ...state, hosts: [], copyWarnings: [], holdWarnings: [] },
-  };
-  return assessHealth(input).problems.find(
+  const servers = state && { agents: state.agents, warnings: state.warnings ?? [] };
+  return assessHealth({ coords, hasQuorum: true, state: servers }).problems.find(
     ({ code }) => code !== 'AGENT_FAULT' && code !== 'COORD_WARNING',
   );
 }
 
-/** Lists what keeps a connected agent from launching some or all tasks. */
-export function listAgentProblems({ fault, launchProblems = [] }: AgentProblems): string[] {
-  return [...(fault ? [fault.reason] : []), ...launchProblems];
+function toHealthProblem(problem: Problem): HealthProblem {
+  const host = problem.code === 'AGENT_UNREACHABLE' && problem.object.split('/')[1];
+  return { ...problem, status: problem.severity, ...(host && { host }) };
+}
+
+/** A leader of release 1.3 has no list. Its warnings are texts that include their remedies. */
+function* deriveProblems(state: LeaderState, input: HealthInput): Generator<Problem> {
+  const { warnings = [], copyWarnings = [], volumeAlerts = [], imageWarnings = [] } = state;
+  const warning = { severity: 'warning', object: 'cluster', remedy: '' } as const;
+  yield* listHostProblems(state);
+  for (const message of [...warnings, ...copyWarnings])
+    yield createMasterWarning('cluster', { message, remedy: '' });
+  for (const { name, isLost, message } of volumeAlerts) {
+    const code = isLost ? 'VOLUME_LOST' : 'VOLUME_FILLING';
+    yield { ...warning, code, object: `volume/${name}`, message };
+  }
+  for (const message of imageWarnings) yield { ...warning, code: 'IMAGE_DENIED', message };
+  yield* input.serviceProblems ?? [];
+}
+
+function describeMissingLeader({ coords, electedHost }: HealthInput): Problem {
+  const about = { code: 'NO_MASTER', severity: 'unavailable', object: 'masters' } as const;
+  // A master is elected but does not answer us, and neither does some coord. That suggests a
+  // failed host or route, and not a missing master.
+  if (electedHost !== undefined && listSilentCoords(coords).length > 0) {
+    const message = `the leading master on ${electedHost} does not respond: that host is down, or this NATS server has no route to it`;
+    return { ...about, message, remedy: 'run "mesozoo status" on another host' };
+  }
+  const message = 'the coords respond, but there is no leading master';
+  return { ...about, message, remedy: 'start one, or see its log' };
 }
 
 /** All coords have the same tree and sessions, so one warning of each kind is enough. */
-function listCoordWarnings(coords: readonly CoordReport[]): string[] {
+export function listCoordProblems(coords: readonly CoordReport[], hasQuorum: boolean): Problem[] {
+  const problems = findQuorumProblems(coords, hasQuorum);
+  const warn = (object: string, text: ProblemText | undefined) => {
+    if (text) problems.push({ ...text, code: 'COORD_WARNING', severity: 'degraded', object });
+  };
+  warn('table/znodes', coords.find(({ dataWarning }) => dataWarning)?.dataWarning);
+  warn('table/sessions', coords.find(({ sessionWarning }) => sessionWarning)?.sessionWarning);
   const open = coords.filter(({ requiresLogin }) => !requiresLogin).map(({ id }) => id);
-  const isPartlyOpen = open.length > 0 && open.length < coords.length;
-  return [
-    coords.find(({ dataWarning }) => dataWarning)?.dataWarning,
-    coords.find(({ sessionWarning }) => sessionWarning)?.sessionWarning,
-    isPartlyOpen &&
-      `ZooKeeper clients need a login, except at coord ${open.join(', ')}: upgrade its host, or see its log`,
-  ].filter((warning) => typeof warning === 'string');
-}
-
-function* findHostProblems({ agents, hosts = [] }: NonNullable<HealthInput['state']>) {
-  for (const { name, outage } of hosts)
-    if (outage)
-      yield { ...degrade('AGENT_UNREACHABLE', `${outage.summary}: ${outage.remedy}`), host: name };
-  const hostNames = new Map(hosts.flatMap((host) => host.agents.map((id) => [id, host.name])));
-  // An operator drains an agent in order to stop or repair it.
-  const inService = agents.filter(({ drain }) => !drain);
-  // The agents of a known host are covered by its outage above. The others were started by hand.
-  const lost = inService.filter(
-    (one) => one.state === 'unreachable' && !hostNames.has(one.agentId),
-  );
-  if (lost.length > 0) {
-    const names = [...new Set(lost.map(({ hostname }) => hostname))];
-    if (names.length > LISTED_HOSTS_MAX) names.splice(LISTED_HOSTS_MAX, names.length, '…');
-    yield degrade(
-      'AGENT_UNREACHABLE',
-      `${lost.length} ${lost.length === 1 ? 'agent is' : 'agents are'} unreachable, on ${names.join(', ')}: see "mesozoo agent ls"`,
-    );
-  }
-  const faults = inService.flatMap((agent) => {
-    const host = hostNames.get(agent.agentId) ?? agent.hostname;
-    const extent = agent.fault?.scope === 'host' ? 'any' : 'some';
-    return listAgentProblems(agent).map(
-      (why) => `host ${host} cannot start ${extent} tasks: ${why}`,
-    );
-  });
-  // The agents of one host share its faults.
-  for (const message of new Set(faults)) yield degrade('AGENT_FAULT', message);
-}
-
-/** A deployment that is under way, or that was rolled back, is no failure of the service. */
-function findServiceProblem({ name, state }: ServiceReport): Problem[] {
-  const condition = SERVICE_FAILURES[state];
-  if (condition === undefined) return [];
-  const message = `the service ${name} ${condition}: see "mesozoo service status ${name}"`;
-  return [degrade('SERVICE_DEGRADED', message)];
-}
-
-function degrade(code: Problem['code'], message: string): Problem {
-  return { status: 'degraded', code, message };
+  if (open.length > 0 && open.length < coords.length)
+    warn('coords', {
+      message: `ZooKeeper clients need a login, except at coord ${open.join(', ')}`,
+      remedy: 'upgrade its host, or see its log',
+    });
+  return problems;
 }
 
 /** Returns at most one problem, which names every coord that has failed. */
@@ -206,22 +183,25 @@ export function findQuorumProblems(coords: readonly CoordReport[], hasQuorum: bo
     if (failures.length === 0) return [];
     const margin = votes > majority ? `${votes - majority} more` : 'no further coord';
     const message = `${failures.join(', ')}: ${margin} may fail`;
-    return [degrade('COORD_FAILED', message)];
+    const remedy = 'find its host with "mesozoo host ls", and run "mesozoo doctor" there';
+    return [{ code: 'COORD_FAILED', severity: 'degraded', object: 'coords', message, remedy }];
   }
-  const noQuorum = (cause: string): Problem[] => [
-    { status: 'unavailable', code: 'NO_QUORUM', message: `the coords have no quorum: ${cause}` },
-  ];
-  if (coords.length === 0) return noQuorum('none responds. Start them, or see their logs');
+  const noQuorum = (cause: string, remedy: string): Problem[] => {
+    const message = `the coords have no quorum: ${cause}`;
+    return [{ code: 'NO_QUORUM', severity: 'unavailable', object: 'coords', message, remedy }];
+  };
+  if (coords.length === 0) return noQuorum('none responds', 'start them, or see their logs');
   // No coord that has replied knows a configuration.
   if (members.length === 0)
     return noQuorum(
-      'those that respond have empty disks. Start the others; if all data are lost, see "mesozoo backup restore --help"',
+      'those that respond have empty disks',
+      'start the others; if all data are lost, see "mesozoo backup restore --help"',
     );
   if (votes >= majority)
-    return noQuorum('a majority responds, but does not serve yet. If this lasts, see their logs');
+    return noQuorum('a majority responds, but does not serve yet', 'if this lasts, see their logs');
   return noQuorum(
-    `${failures.join(', ')}; that leaves ${votes} of ${members.length} votes, and ${majority} are needed. ` +
-      'Bring them back with their data; if those are lost for good, stop the cluster and run "mesozoo recover"',
+    `${failures.join(', ')}; that leaves ${votes} of ${members.length} votes, and ${majority} are needed`,
+    'bring them back with their data; if those are lost for good, stop the cluster and run "mesozoo recover"',
   );
 }
 

@@ -14,6 +14,7 @@ import { limits } from '../core/limits.ts';
 import type { AgentEntry, AgentState } from './agent-api.ts';
 import type { ClusterState, LendingView, Ratios } from './cluster-api.ts';
 import type { HostSummary } from './host-api.ts';
+import type { Problem } from './problems.ts';
 import type { Amounts } from './role-api.ts';
 import type { VolumeAlert } from './volume-usage.ts';
 
@@ -187,6 +188,8 @@ export interface Overview {
   }[];
   /** The first few disconnected frameworks that still have tasks. */
   readonly disconnectedFrameworks: readonly FrameworkRow[];
+  /** The most severe first. A leader of release 1.3 has no such list. */
+  readonly problems?: readonly Problem[];
   readonly warnings: readonly string[];
   /** Those of the warnings that are about a volume. */
   readonly volumeAlerts?: readonly VolumeAlert[];

@@ -2,6 +2,7 @@
  * A problem is something that a person must act on. The leading master derives one list of them
  * (decision 159), and a problem leaves that list by itself when its cause is gone.
  */
+import { formatImageDenial } from '../auth/image-permission.ts';
 
 /** The codes are stable. docs/reference/problems.md is generated from their meanings. */
 export const problemCodes = {
@@ -9,12 +10,22 @@ export const problemCodes = {
   NO_MASTER: 'No master leads.',
   COORD_FAILED: 'A coord does not answer, has no vote or does not serve clients.',
   COORD_WARNING: "Clients' znodes or sessions are near their limit, or a coord requires no login.",
+  MASTER_MISSING: 'Fewer masters run than the hosts are configured for.',
   MASTER_WARNING:
     'The history is incomplete, a record is ignored, a route is missing, or a copy was refused.',
   AGENT_UNREACHABLE: 'A host is down, or an agent is unreachable.',
   AGENT_FAULT: 'A host cannot start some or all tasks.',
   TASK_HELD: 'A task was lost too often, and waits for its owner.',
   SERVICE_DEGRADED: 'A service lacks ready instances, is in a crash loop or has failed.',
+  DEPLOYMENT_FAILED: "A service's latest deployment has failed in the last hour.",
+  DEPLOYMENT_WAITING: 'A deployment awaits its promotion, or cannot start its instances.',
+  CONFIG_UNPUBLISHED: 'A configuration key cannot be written to its znode.',
+  VOLUME_LOST: 'A service has lost a volume, and waits for its owner.',
+  VOLUME_FILLING: 'A volume is at least 80 % full.',
+  IMAGE_DENIED: "A user's containers will not start again, for lack of the permission `docker`.",
+  TASK_UNSCHEDULABLE: 'No active agent could run a waiting task, even when idle.',
+  FRAMEWORK_DISCONNECTED: 'A framework has tasks, but no scheduler.',
+  REQUESTS_DROPPED: 'The leading master has dropped task requests in the last 15 minutes.',
   SCHEDULE_FAILING: "A schedule's last run has failed, or could not be submitted.",
   SCHEDULE_OVERDUE: 'A schedule has not succeeded for longer than its timetable explains.',
   TABLE_FILLING: "A limited table, or a user's share of it, is at least 80 % full.",
@@ -57,7 +68,12 @@ export interface Problem {
   readonly mutedUntilMs?: number | undefined;
   /** The user whose object this is. */
   readonly owner?: string | undefined;
+  /** For a service: the host, volume or other service that it waits for, as an `object`. */
+  readonly cause?: string | undefined;
 }
+
+/** What a problem says to people. */
+export type ProblemText = Pick<Problem, 'message' | 'remedy'>;
 
 /** Returns the problems that exist now. It changes nothing, and does not visit every task. */
 export type ProblemSource = () => Iterable<Problem>;
@@ -73,6 +89,41 @@ export function getProblemKey({ code, object }: Pick<Problem, 'code' | 'object'>
 }
 
 /** Returns the message and the remedy as one line. */
-export function formatProblem({ message, remedy }: Pick<Problem, 'message' | 'remedy'>): string {
+export function formatProblem({ message, remedy }: ProblemText): string {
   return remedy === '' ? message : `${message}: ${remedy}`;
+}
+
+export function compareSeverity(a: Problem, b: Problem): number {
+  return severities.indexOf(a.severity) - severities.indexOf(b.severity);
+}
+
+export function isMuted({ mutedUntilMs }: Problem): boolean {
+  return mutedUntilMs !== undefined;
+}
+
+/** Despite its name, which is stable, this code degrades the cluster. */
+export function createMasterWarning(object: string, text: ProblemText): Problem {
+  return { code: 'MASTER_WARNING', severity: 'degraded', object, ...text };
+}
+
+/** `work` names what uses an image, such as `service web`. */
+export function createImageProblem(owner: string, work: string): Problem {
+  const text = { message: `${work} will not start again`, remedy: formatImageDenial(owner) };
+  return { code: 'IMAGE_DENIED', severity: 'warning', object: `user/${owner}`, owner, ...text };
+}
+
+/**
+ * Returns the list for display, in which one cause has one entry. That entry names the services
+ * that it affects, and is as severe as the worst of them. Muted problems come last.
+ */
+export function groupByCause(problems: readonly Problem[]): (Problem & { affected: string[] })[] {
+  const active = problems.filter((one) => !isMuted(one));
+  const findCause = (effect: Problem) =>
+    active.find(({ object, cause }) => object === effect.cause && cause === undefined) ?? effect;
+  const entries = Array.from(Map.groupBy(active, findCause), ([cause, group]) => ({
+    ...cause,
+    severity: group.toSorted(compareSeverity)[0]!.severity,
+    affected: group.filter((one) => one !== cause).map(({ object }) => object.split('/')[1]!),
+  }));
+  return [...entries, ...problems.filter(isMuted).map((one) => ({ ...one, affected: [] }))];
 }

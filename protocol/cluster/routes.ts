@@ -1,7 +1,9 @@
 /** The messages with which supervisors detect and report missing NATS routes (decision 112). */
+
 import { z } from 'zod';
 import { decode } from '../core/codec.ts';
 import { MesozooError } from '../core/errors.ts';
+import { createMasterWarning, type Problem } from './problems.ts';
 
 export const ROUTE_REPORT_INTERVAL_MS = 2_500;
 
@@ -22,8 +24,11 @@ export function readRouteReport(payload: Uint8Array): RouteReport | undefined {
   }
 }
 
-/** Both hosts get the same text. */
-export function describeMissingRoute(host: string, other: string): string {
-  const hosts = [host, other].sort().join(' and ');
-  return `the NATS route between the hosts ${hosts} is missing, although both are up: check the network and the firewalls between them`;
+/** Both hosts get the same problem. */
+export function describeMissingRoute(host: string, other: string): Problem {
+  const hosts = [host, other].sort();
+  return createMasterWarning(`route/${hosts.join('/')}`, {
+    message: `the NATS route between the hosts ${hosts.join(' and ')} is missing, although both are up`,
+    remedy: 'check the network and the firewalls between them',
+  });
 }

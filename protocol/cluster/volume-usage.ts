@@ -1,12 +1,13 @@
 /** Describes how full a volume is, in the same words for the overview and for a service's status. */
+
 import { LOCAL_USER } from '../auth/owners.ts';
 import { formatMebibytes } from '../core/format.ts';
+import type { Problem } from './problems.ts';
 import type { VolumeView } from './volume-api.ts';
 
 /** The `sizeMiB` of a volume without a limit, which allocates none of its agent's disk. */
 export const UNLIMITED_SIZE = 0;
 
-/** The alert MesozooVolumeFilling has the same threshold. */
 const WARNING_RATIO = 0.8;
 
 /** A volume that is lost, or else nearly full. */
@@ -26,12 +27,21 @@ export function formatVolumeSize(sizeMiB: number): string {
   return sizeMiB === UNLIMITED_SIZE ? 'unlimited' : formatMebibytes(sizeMiB);
 }
 
-/** Returns undefined unless the volume is nearly full. */
-export function warnIfFilling(volume: VolumeView): string | undefined {
-  const { usedMiB = 0, sizeMiB, role } = volume;
-  if (sizeMiB === UNLIMITED_SIZE || usedMiB < WARNING_RATIO * sizeMiB) return undefined;
+/** Returns no problem unless the volume is nearly full. */
+export function warnIfFilling(volume: VolumeView): Problem[] {
+  const { usedMiB = 0, sizeMiB, role, owner } = volume;
+  if (sizeMiB === UNLIMITED_SIZE || usedMiB < WARNING_RATIO * sizeMiB) return [];
   const name = formatVolumeName(volume);
   const fullness = usedMiB < sizeMiB ? `${Math.floor((100 * usedMiB) / sizeMiB)} % full` : 'full';
   const remedy = role === undefined ? `, or run "mesozoo volume grow ${name} --size SIZE"` : '';
-  return `the volume ${name} is ${fullness} (${formatMebibytes(usedMiB)} of ${formatMebibytes(sizeMiB)}), and a task that writes beyond its size is killed: remove files${remedy}`;
+  return [
+    {
+      code: 'VOLUME_FILLING',
+      severity: 'warning',
+      object: `volume/${name}`,
+      owner,
+      message: `the volume ${name} is ${fullness} (${formatMebibytes(usedMiB)} of ${formatMebibytes(sizeMiB)}), and a task that writes beyond its size is killed`,
+      remedy: `remove files${remedy}`,
+    },
+  ];
 }

@@ -1,4 +1,5 @@
-/** Decides which services and which ends of instances need attention, for the web UI and the CLI. */
+/** Decides which services and which ends of instances need attention. */
+import type { Problem } from '../cluster/problems.ts';
 import type { Blocker, EndCause, InstanceEnd, ServiceSummary } from './service-views.ts';
 
 /** Most severe first. */
@@ -13,14 +14,10 @@ export const serviceConditions = {
 } as const;
 export type ServiceCondition = keyof typeof serviceConditions;
 
-/** Returns what follows "the service" or "3 services": `is down`, `have a failed deployment`. */
-export function formatCondition(condition: ServiceCondition, count = 1): string {
-  const [singular, plural] =
-    condition === 'failed' || condition === 'ended' ? ['has', 'have'] : ['is', 'are'];
-  return `${count === 1 ? singular : plural} ${serviceConditions[condition].text}`;
-}
+/** The states of machines/services/service.ts that degrade the cluster. */
+const FAILING_STATES = ['degraded', 'crashLoop', 'failed'];
 
-export type AssessedService = ServiceSummary & { readonly condition: ServiceCondition };
+type AssessedService = ServiceSummary & { readonly condition: ServiceCondition };
 
 /** One cause, with all the services that need attention because of it. */
 export interface Incident {
@@ -30,8 +27,6 @@ export interface Incident {
   /** The other services, the most severe first. */
   readonly affected: readonly AssessedService[];
 }
-
-const AFFECTED_NAMED_MAX = 5;
 
 /** Groups the services that need attention by their first cause, the most severe first. */
 export function listIncidents(services: readonly ServiceSummary[], nowMs: number): Incident[] {
@@ -60,35 +55,42 @@ export function listIncidents(services: readonly ServiceSummary[], nowMs: number
   });
 }
 
-/** Returns a key, such as `volume db-data-0`. */
+/** Returns a key, such as `volume/db-data-0`. */
 function formatCause({ kind, name }: Blocker): string {
-  return `${kind} ${name}`;
+  return `${kind}/${name}`;
 }
 
-/**
- * Adds the affected services to the first alert that reports their cause.
- * `remaining` has the incidents that still need an alert.
- */
-export function attachIncidents<
-  Alert extends { readonly covers?: (incident: Incident) => boolean },
->(
-  alerts: readonly Alert[],
-  incidents: readonly Incident[],
-): { attached: (Alert & { affected: AssessedService[] })[]; remaining: Incident[] } {
-  const groups = Map.groupBy(incidents, (one) => alerts.find(({ covers }) => covers?.(one)));
-  const attached = alerts.map((alert) => ({
-    ...alert,
-    affected: (groups.get(alert) ?? []).flatMap(listServices),
-  }));
-  return { attached, remaining: groups.get(undefined) ?? [] };
+/** Returns one problem for each service that needs a person. `hostNames` is keyed by agent id. */
+export function* listServiceProblems(
+  services: readonly ServiceSummary[],
+  hostNames: ReadonlyMap<string, string>,
+  nowMs: number,
+): Generator<Problem> {
+  for (const incident of listIncidents(services, nowMs)) {
+    const { cause, service, affected } = incident;
+    // A deployment that is merely under way needs nobody, nor do those that wait for it.
+    const isUnderWay = service?.condition === 'waiting' && !service.isUnschedulable;
+    if (service && !isUnderWay) yield toProblem(service);
+    const host = cause.kind === 'agent' && hostNames.get(cause.name);
+    const because = `, because the ${host ? `host ${host} is unavailable` : formatIncident(incident)}`;
+    for (const one of affected)
+      if (!isUnderWay || one.condition !== 'waiting')
+        yield { ...toProblem(one, because), cause: host ? `host/${host}` : formatCause(cause) };
+  }
 }
 
-export function isCausedBy(kind: Blocker['kind'], ...names: readonly string[]) {
-  return ({ cause }: Incident) => cause.kind === kind && names.includes(cause.name);
-}
-
-export function listServices({ service, affected }: Incident): readonly AssessedService[] {
-  return service ? [service, ...affected] : affected;
+function toProblem(service: AssessedService, because = ''): Problem {
+  const { name, owner, state, condition, ready, desired } = service;
+  const isFailing = FAILING_STATES.includes(state);
+  const ofDeployment = condition === 'failed' ? 'DEPLOYMENT_FAILED' : 'DEPLOYMENT_WAITING';
+  return {
+    code: isFailing ? 'SERVICE_DEGRADED' : ofDeployment,
+    severity: isFailing ? 'degraded' : 'warning',
+    object: `service/${name}`,
+    owner,
+    message: `the ${formatCondition(service)} (${ready} of ${desired} ready)${because}`,
+    remedy: `see "mesozoo service status ${name}"`,
+  };
 }
 
 /** Returns what follows "the": `service db is down`, `agent a1 is unavailable`, with the agent's id. */
@@ -97,20 +99,14 @@ export function formatIncident({ cause: { kind, name }, service }: Incident): st
   if (kind === 'engine') return `agent ${name} has no running Docker engine`;
   if (kind === 'volume') return `volume ${name} is lost or full`;
   // The dependency has none of the conditions above, and yet its dependents wait for it.
-  if (service === undefined) return `service ${name} blocks its dependents`;
-  const { isUnschedulable, ready, condition } = service;
-  if (isUnschedulable && ready === 0 && condition !== 'crashLoop')
-    return `service ${name} cannot be scheduled`;
-  return `service ${name} ${formatCondition(condition)}`;
+  return service ? formatCondition(service) : `service ${name} blocks its dependents`;
 }
 
-/** `db is down, web is degraded` */
-export function formatAffected(services: readonly AssessedService[]): string {
-  const named = services
-    .slice(0, AFFECTED_NAMED_MAX)
-    .map(({ name, condition }) => `${name} ${formatCondition(condition)}`);
-  const rest = services.length - named.length;
-  return `${named.join(', ')}${rest > 0 ? `, and ${rest} more` : ''}`;
+function formatCondition({ name, isUnschedulable, ready, condition }: AssessedService): string {
+  if (isUnschedulable && ready === 0 && condition !== 'crashLoop')
+    return `service ${name} cannot be scheduled`;
+  const verb = condition === 'failed' || condition === 'ended' ? 'has' : 'is';
+  return `service ${name} ${verb} ${serviceConditions[condition].text}`;
 }
 
 /** As for failed tasks. */
@@ -130,7 +126,7 @@ export function assessService(
 ): ServiceCondition | undefined {
   if (state === 'crashLoop') return 'crashLoop';
   if (state === 'failed') return 'ended';
-  if (ready + completed < desired) {
+  if (ready + completed < desired || state === 'degraded') {
     if (state === 'deploying') return 'waiting';
     return ready === 0 ? 'down' : 'degraded';
   }

@@ -221,4 +221,13 @@ export interface ScheduleView
     readonly taskIds?: readonly string[];
   };
   readonly lastSkipped?: { readonly dueAtMs: number; readonly reason: string };
+  /** When the last successful run ended, and how long after its submission that was. */
+  readonly lastSuccess?: { readonly atMs: number; readonly durationMs: number };
+  /**
+   * Set from a failure until the next success: the value of `runs` for that run, and the number of
+   * the task that failed. A run that was refused has no task.
+   */
+  readonly failure?: { readonly run: number; readonly task?: number };
+  /** Set from a due time until the next success. After this time, the schedule is overdue. */
+  readonly overdueAtMs?: number;
 }

@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { inspectStart } from '../cluster/inspection-api.ts';
 import { logLevelRequest } from '../cluster/log-api.ts';
+import { problemCodes } from '../cluster/problems.ts';
 import { errorCatalogue } from '../core/errors.ts';
 import { limits } from '../core/limits.ts';
 import { type MasterEndpoint, masterEndpointList } from '../nats/endpoints.ts';
@@ -21,6 +22,7 @@ export function referencePages(): Readonly<Record<string, string>> {
   return {
     'subjects.md': subjectsPage(),
     'errors.md': errorsPage(),
+    'problems.md': problemsPage(),
     'limits.md': limitsPage(),
     'service.schema.json': `${JSON.stringify(serviceJsonSchema(), undefined, 2)}\n`,
     'job.schema.json': `${JSON.stringify(jobJsonSchema(), undefined, 2)}\n`,
@@ -152,6 +154,17 @@ ${generated}
 After an indefinite error the request may have been applied. All others are definite: nothing was changed. After a transient error the same request may succeed later.
 
 ${formatTable(['code', 'ZooKeeper', 'meaning'], rows)}
+`;
+}
+
+function problemsPage(): string {
+  const rows = Object.entries(problemCodes).map(([code, text]) => `| \`${code}\` | ${text} |`);
+  return `# Problems
+${generated}
+
+A problem is something that a person must act on, and ends by itself when its cause is gone. Its \`code\` and its \`object\`, such as \`host/n1\`, identify it. Its \`message\` and \`remedy\` are for people. Its \`severity\` is \`warning\`, or else the [health](operations/diagnostics.md#health) that it causes. Every user sees the same list. Beyond 20 problems of one code, the object \`more\` stands for the rest.
+
+${formatTable(['code', 'meaning'], rows)}
 `;
 }
 

@@ -188,4 +188,7 @@ export const storedProgress = record({
   runs: anyNumber,
   nextAtMs: optional(time),
   lastRun: optional(anyRecord),
+  lastSuccess: optional(record({ atMs: time, durationMs: anyNumber })),
+  failure: optional(record({ run: anyNumber, task: optional(anyNumber) })),
+  overdueAtMs: optional(time),
 });

@@ -2,9 +2,11 @@
  * Polls the local cluster and reports its health: each step of the startup, and the recovery after
  * a child exits.
  */
+
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Transport } from '#actors/ports/actor.ts';
 import { findQuorumProblems } from '#protocol/cluster/health.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { UpOptions } from '../config/options.ts';
 import { formatPath } from '../core/paths.ts';
@@ -77,7 +79,8 @@ export class ClusterMonitor {
         );
       }
       if (performance.now() - startedMs > this.diagnosisDelayMs && pending.has('coords')) {
-        const { message } = findQuorumProblems(await this.observer.listCoords(), false)[0]!;
+        const [problem] = findQuorumProblems(await this.observer.listCoords(), false);
+        const message = formatProblem(problem!);
         if (message !== diagnosis) reporter.progress(message);
         diagnosis = message;
       }

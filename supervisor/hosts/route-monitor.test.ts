@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { VirtualWorld } from '#actors/testing/virtual-world.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import { describeMissingRoute, readRouteReport } from '#protocol/cluster/routes.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import { RouteMonitor } from './route-monitor.ts';
@@ -33,7 +34,7 @@ test('both hosts report a missing route until it is back, and log it once', () =
   const { world, errors, reports, cut } = startHosts();
   cut(20_000, 'ac', 'ca');
   expect(reports).toEqual(new Set(['a misses c', 'c misses a']));
-  expect(errors).toEqual(Array(2).fill(describeMissingRoute('a', 'c')));
+  expect(errors).toEqual(Array(2).fill(formatProblem(describeMissingRoute('a', 'c'))));
   reports.clear();
   world.run(20_000);
   expect(reports.size).toBe(0);

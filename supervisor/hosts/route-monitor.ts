@@ -3,7 +3,9 @@
  * publishes which hosts it hears. A route is missing if this host does not hear a host that others
  * keep hearing. Nobody hears a host that is down, still joining, removed or on an earlier release.
  */
+
 import type { Ports, Subscription, Timer } from '#actors/ports/actor.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import {
   describeMissingRoute,
   ROUTE_REPORT_INTERVAL_MS,
@@ -81,7 +83,8 @@ export class RouteMonitor {
     const missing: string[] = [];
     for (const [host, rounds] of this.unheardRounds) {
       if (rounds >= UNHEARD_ROUNDS) missing.push(host);
-      if (rounds === UNHEARD_ROUNDS) reportError(describeMissingRoute(localName, host));
+      if (rounds === UNHEARD_ROUNDS)
+        reportError(formatProblem(describeMissingRoute(localName, host)));
     }
     if (missing.length > 0) this.publish('unheard', missing);
   }

@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { findUpgradeObstacle } from '#protocol/cluster/health.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { ComposeVolumes } from '../backup/compose-volumes.ts';
@@ -187,7 +188,7 @@ export class ClusterUpgrader {
       const problem = findUpgradeObstacle(coords, state);
       return (
         problem &&
-        `the cluster is ${problem.status} (${problem.message}): repair it, or add --force`
+        `the cluster is ${problem.status} (${formatProblem(problem)}): repair it, or add --force`
       );
     });
   }

@@ -90,8 +90,8 @@ test('every metric in the alert rules and the dashboard is served', async () => 
   // The agent may not have registered yet.
   const createVolume = () => requestJson(client, 'mz.volume.create', { name: 'v', sizeMiB: 1 });
   await expect.poll(createVolume, PATIENT).toMatchObject({ name: 'v' });
-  // This cluster has no supervisor to register its host.
-  const standalone = { name: 'a', address: 'a', coords: [], masters: 2, agents: 0 };
+  // This cluster has no supervisor to register its host. The third master is a problem.
+  const standalone = { name: 'a', address: 'a', coords: [], masters: 3, agents: 0 };
   const { system } = new DataDirectory(cluster.directory).loadSecrets();
   await requestJson(client, 'mz.znode.create', {
     path: treePaths.hostRegistry,

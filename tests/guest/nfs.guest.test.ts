@@ -88,7 +88,7 @@ test('jobs wait while no host can automount their directory, and status names th
     await guest.waitUntil('anna', `mesozoo explain ${job} | grep 'automounter cannot mount'`);
   const listProblems = async () => {
     const { stderr } = await guest.tryRun('root', 'mesozoo status');
-    return stderr.trim().split('\n').sort();
+    return stderr.match(/host \S+ cannot start .*? cannot mount [\w/]+/g)?.sort();
   };
   await expect
     .poll(listProblems)
@@ -110,7 +110,7 @@ test('jobs wait while no host can automount their directory, and status names th
 test('a read-only export on one host costs no job, and status names that host', async () => {
   const array = await asAnna('sbatch --parsable -a 1-8 -D /tools --wrap true');
   await awaitState(array, 'COMPLETED');
-  await guest.waitUntil('root', "mesozoo status 2>&1 | grep '^mesozoo: .*second'");
+  await guest.waitUntil('root', "mesozoo status 2>&1 | grep '^degraded: AGENT_FAULT .*second'");
 });
 
 /** Runs a job in `directory` on the second host, which must not reject it first. */

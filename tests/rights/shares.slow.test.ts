@@ -132,12 +132,11 @@ describe.each(tables)('$what', ({ what, limit = 20, add, remove, change }) => {
     expect(names).toHaveLength(limit / 2);
     expect(refusal).toContain(`${what}, but one user's share is ${limit / 2} of ${limit}`);
     expect(refusal).toContain(`the largest holder is ada, with ${limit / 2}`);
-    if (!what.startsWith('volumes')) {
-      const warning = expect.stringMatching(`${what} .*ada has used`);
-      const state = users.do('eve', 'cluster.state');
-      expect(state).toMatchObject({ warnings: [], sharingWarnings: [warning] });
-      expect(users.do('eve', 'cluster.overview').warnings).toEqual([warning]);
-    }
+    const message = expect.stringMatching(`ada has used .* ${what}`);
+    const problem = expect.objectContaining({ code: 'TABLE_FILLING', owner: 'ada', message });
+    const expected = { warnings: [], problems: expect.arrayContaining([problem]) };
+    expect(users.do('eve', 'cluster.state')).toMatchObject(expected);
+    expect(users.do('eve', 'cluster.overview')).toMatchObject(expected);
     expectReserve(users, add, limit);
   });
 
@@ -167,8 +166,8 @@ test('frameworks have shares, and one that exists subscribes again after a failo
   };
   const { names, refusal } = fill(users, 'ada', subscribe);
   expect([names.length, refusal]).toEqual([50, expect.stringContaining('largest holder is ada')]);
-  expect(`${users.do('eve', 'cluster.state').sharingWarnings}`).toMatch(
-    /frameworks .*ada has used/,
+  expect(JSON.stringify(users.do('eve', 'cluster.state').problems)).toMatch(
+    /ada has used 50 of a share of 50 frameworks/,
   );
   expectReserve(users, subscribe, 100, 1);
   failOver(users);

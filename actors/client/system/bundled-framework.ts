@@ -11,7 +11,7 @@
 import type { z } from 'zod';
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { Metrics } from '#protocol/cluster/cluster-api.ts';
-import type { ProblemSources } from '#protocol/cluster/problems.ts';
+import type { Problem, ProblemSources } from '#protocol/cluster/problems.ts';
 import type { TimeLimits } from '#protocol/cluster/role-api.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId, Epoch, FrameworkId } from '#protocol/core/ids.ts';
@@ -25,6 +25,7 @@ import type { CommitSlicer } from '../../core/commit-slicer.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import type { Seal } from '../../shared/auth/seal.ts';
+import type { MetricFamily } from '../../shared/prometheus.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
 import type { Sums, TimeWindow } from '../../shared/sliding-window.ts';
 import type { CoordClient } from '../contract.ts';
@@ -227,14 +228,9 @@ export interface BundledFramework {
   takeChanges(): Iterable<WriteGroup>;
   /** After `recover`: the allocations of completed tasks that still have znodes. */
   pastAllocations(): Iterable<PastAllocation>;
-  /** Returns warnings for operators, each with cause and remedy. */
-  warnings(): readonly string[];
-  /** See `ClusterState.sharingWarnings`. */
-  listSharingWarnings(): readonly string[];
-  /** See `ClusterState.holdWarnings`. */
-  listHoldWarnings(): readonly string[];
-  /** See `ClusterState.imageWarnings`. */
-  listImageWarnings(): readonly string[];
+  /** Lists the problems of the history, tasks, schedules and their tables. */
+  listProblems(): Iterable<Problem>;
+  listMetrics(): MetricFamily[];
   /** Returns the id of a live task that uses this volume of `owner`. */
   taskWithVolume(name: string, owner: string): string | undefined;
   /** Whether any task is pending or running. */

@@ -13,7 +13,7 @@ import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import type { Constraint, ImageConstraint, Requirement } from '#protocol/resources/constraints.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
-import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import type { ServiceStatus, ServiceSummary } from '#protocol/services/service-views.ts';
 import type { VolumeScope } from '#protocol/services/spec/volumes.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 
@@ -201,6 +201,7 @@ export interface ServiceListener extends PlaceListener {
   /** A drain leaves such an attempt to its service, which first starts a replacement. */
   isInstance(attemptId: string): boolean;
   listMetrics(): MetricFamily[];
+  listSummaries(): ServiceSummary[];
   /** The attempt's agent waits for it to end. Returns whether a service will retire it. */
   onAgentShutdown(attemptId: string): boolean;
   onProxyReport(): void;

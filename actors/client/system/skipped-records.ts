@@ -4,6 +4,7 @@
  * of the system secret. The leader runs without these records, leaves them in the tree for repair,
  * and reports them in its log and in `mesozoo status` (decision 86).
  */
+import { createMasterWarning, type Problem } from '#protocol/cluster/problems.ts';
 import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Logger } from '../../ports/actor.ts';
@@ -12,7 +13,6 @@ import type { Write, WriteGroup } from './bundled-framework.ts';
 export const SKIPPED_RECORD = 'skipping an invalid record';
 const REMEDY =
   'correct or delete it (mesozoo zk --auth system:SECRET), then restart the leading master';
-const WARNINGS_MAX = 10;
 const CAUSE_CHARACTERS_MAX = 300;
 
 export class SkippedRecords {
@@ -49,13 +49,11 @@ export class SkippedRecords {
     return this.tasksKeptRunning.has(taskId) && this.causes.has(treePaths.task(taskId));
   }
 
-  warnings(): string[] {
-    const warnings = [...this.causes.entries().take(WARNINGS_MAX)].map(
-      ([znode, cause]) => `the record ${znode} is not valid and is ignored (${cause}): ${REMEDY}`,
-    );
-    const more = this.causes.size - warnings.length;
-    if (more > 0) warnings.push(`${more} more records are ignored: see the leading master's log`);
-    return warnings;
+  listProblems(): Problem[] {
+    return Array.from(this.causes, ([znode, cause]) => {
+      const message = `the record ${znode} is not valid and is ignored (${cause})`;
+      return createMasterWarning(`znode${znode}`, { message, remedy: REMEDY });
+    });
   }
 
   /**

@@ -7,6 +7,7 @@
  */
 
 import type { AgentMessages } from '#protocol/agents/messages.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type {
   KeptAllocation,
@@ -17,7 +18,7 @@ import type { WeightedSteps } from '../../core/commit-slicer.ts';
 import type { Holder } from '../../shared/auth/shared-limit.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../shared/scheduler/handlers.ts';
-import { listShareWarnings } from './admission/shares.ts';
+import { listShareProblems } from './admission/shares.ts';
 import { createConfigHandlers } from './api/config-handlers.ts';
 import { createServiceHandlers } from './api/service-handlers.ts';
 import { ServiceRegistry } from './discovery/registry.ts';
@@ -37,6 +38,7 @@ import { listClaims } from './needs/volumes.ts';
 import { listAwaitedAgents } from './placement/waits.ts';
 import { Reconciler } from './rollout/reconciler.ts';
 import { buildServiceMetrics } from './status/metrics.ts';
+import { toSummary } from './status/views.ts';
 import type { Deps } from './store/deps.ts';
 import { ServiceStore } from './store/service-store.ts';
 import { ServiceTimers } from './store/timers.ts';
@@ -76,8 +78,15 @@ export class ServicesFramework implements ServiceListener {
     deps.serviceHost.catalog.listener = this;
   }
 
-  listSharingWarnings(getHolder: (owner: string) => Holder): string[] {
-    return [...listShareWarnings(this.store, getHolder), ...this.registry.listConfigErrors()];
+  *listProblems(getHolder: (owner: string) => Holder): Generator<Problem> {
+    yield* listShareProblems(this.store, getHolder);
+    const remedy = 'an operator can delete the znode that is in its way, with "mesozoo zk"';
+    for (const message of this.registry.listConfigErrors())
+      yield { code: 'CONFIG_UNPUBLISHED', severity: 'warning', object: 'config', message, remedy };
+  }
+
+  listSummaries() {
+    return Array.from(this.store.services.values(), (service) => toSummary(this.deps, service));
   }
 
   /** Reconciles the services that have changed. Called at the end of each turn, after recovery. */

@@ -1,7 +1,7 @@
 /** Tracks the live tasks with images, whose owners can gain or lose the permission to run them. */
 
-import { formatImageDenial } from '#protocol/auth/image-permission.ts';
 import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
+import { createImageProblem, type Problem } from '#protocol/cluster/problems.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { ServiceHost } from '../../client/system/service-host.ts';
 import { listLiveVersions, type Service } from '../services/model/records.ts';
@@ -44,14 +44,14 @@ export class ImageTasks {
     }
   }
 
-  /** Returns one warning for each owner whose work lacks the permission. */
-  warnings(services: Iterable<Service>, schedules: Iterable<Schedule>): string[] {
+  /** Returns one problem for each owner whose work lacks the permission. */
+  listProblems(services: Iterable<Service>, schedules: Iterable<Schedule>): Problem[] {
     if (!this.host.isSettled()) return [];
     const byOwner = Map.groupBy(this.listDenied(services, schedules), ({ owner }) => owner);
     return Array.from(byOwner, ([owner, denied]) => {
       const names = [...new Set(denied.map(({ name }) => name))];
       const more = names.length > NAMES_LISTED ? ` and ${names.length - NAMES_LISTED} more` : '';
-      return `${names.slice(0, NAMES_LISTED).join(', ')}${more} will not start again: ${formatImageDenial(owner)}`;
+      return createImageProblem(owner, `${names.slice(0, NAMES_LISTED).join(', ')}${more}`);
     });
   }
 

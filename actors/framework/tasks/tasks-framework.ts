@@ -32,6 +32,7 @@ import { acceptOwnJobRequests } from './api/own-job.ts';
 import { acceptTaskNumbers, resolveTaskId } from './api/task-numbers.ts';
 import { NotificationController } from './completion/notifications.ts';
 import { WaitRegistry } from './completion/waits.ts';
+import { buildSuccessMetric } from './cron/outcomes.ts';
 import { getOwner } from './cron/runs.ts';
 import { CronScheduler } from './cron/schedules.ts';
 import { listScheduledTasks } from './cron/store.ts';
@@ -339,27 +340,18 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     ]);
   }
 
-  warnings(): readonly string[] {
-    return this.health.warnings();
-  }
-
-  listSharingWarnings(): readonly string[] {
-    const { getHolder } = this;
-    return [
-      ...this.taskStore.liveLimit.listWarnings(),
-      ...this.schedules.listWarnings(getHolder),
-      ...this.services.listSharingWarnings(getHolder),
-    ];
-  }
-
-  listHoldWarnings(): readonly string[] {
-    return this.requests.lostTasks.listWarnings();
-  }
-
-  listImageWarnings(): readonly string[] {
+  *listProblems() {
+    yield* this.health.listProblems();
+    yield* this.requests.lostTasks.listProblems();
+    yield* this.taskStore.liveLimit.listProblems();
+    yield* this.schedules.listProblems(this.getHolder);
+    yield* this.services.listProblems(this.getHolder);
     const services = this.services.store.services.values();
-    const schedules = this.schedules.store.byName.values();
-    return this.imageTasks.warnings(services, schedules);
+    yield* this.imageTasks.listProblems(services, this.schedules.store.byName.values());
+  }
+
+  listMetrics() {
+    return [buildSuccessMetric(this.schedules.store.byName.values())];
   }
 
   pastAllocations() {

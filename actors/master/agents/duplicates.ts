@@ -9,6 +9,7 @@
  * Every agent since release 1.3 names its incarnation. An older one is not supported, but may still
  * register, and then gets no tasks. Its incarnation is undefined, so we cannot detect its copy.
  */
+
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { AgentMessages } from '#protocol/agents/messages.ts';
 import {
@@ -17,6 +18,7 @@ import {
   duplicateReport,
   formatLocation,
 } from '#protocol/cluster/duplicates.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { unpackChecked } from '#protocol/core/checks.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { Ports } from '../../ports/actor.ts';
@@ -76,7 +78,7 @@ export class DuplicateDetector {
     this.record({ name: `agent ${getAgentName(agent.id)}`, holder, refused: newcomer.location });
   }
 
-  warnings(): string[] {
+  listProblems(): Problem[] {
     this.forgetOldRefusals();
     return Array.from(this.refusals.values(), describeDuplicate);
   }

@@ -2,9 +2,11 @@
  * Stores each problem in a znode, with the time at which it began and with what the webhook has
  * accepted about it. A new leader therefore posts only the difference.
  */
+
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import {
+  compareSeverity,
   getProblemKey,
   type Problem,
   type ProblemCode,
@@ -13,7 +15,6 @@ import {
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
-import { compareSeverity } from '../problems/registry.ts';
 import { Damper } from './damper.ts';
 
 /** The limit of the changes in one post, and of the ended problems that were never posted. */

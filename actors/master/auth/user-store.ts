@@ -188,6 +188,10 @@ export class UserStore {
     return { users, more: names.length > limit };
   }
 
+  get count(): number {
+    return this.users.size;
+  }
+
   allGrants(): readonly Grant[] {
     return this.grants.all();
   }

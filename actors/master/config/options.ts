@@ -2,6 +2,7 @@
 
 import type { ExecutorName } from '#protocol/agents/messages.ts';
 import type { SecretSource } from '#protocol/auth/keyring.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import type { MasterId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { SessionCredentials } from '../../client/contract.ts';
@@ -53,7 +54,7 @@ export interface MasterOptions {
    */
   readonly requiresCredentials?: (() => boolean) | undefined;
   /** Returns a warning for each other cluster in the NATS account. */
-  readonly describeOtherClusters?: () => readonly string[];
+  readonly describeOtherClusters?: () => readonly Problem[];
   /** Process metrics for Prometheus. */
   readonly processMetrics?: () => readonly SingleMetric[];
   readonly offers?: Partial<OfferSettings>;

@@ -5,6 +5,7 @@
 
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { FrameworkView } from '#protocol/cluster/cluster-api.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { FrameworkId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -320,8 +321,12 @@ export class FrameworkManager implements PermissionListener {
     }));
   }
 
-  listWarnings(): string[] {
-    return frameworkLimit.listWarnings(this.store.countByOwner(), this.deps.users.getHolder);
+  listProblems(): Iterable<Problem> {
+    return frameworkLimit.listProblems(
+      'frameworks',
+      this.store.countByOwner(),
+      this.deps.users.getHolder,
+    );
   }
 
   tick(): void {

@@ -1,9 +1,11 @@
 /** Applies `mayRunImage` to the current grants and agents (decision 135). */
+
 import {
   formatImageDenial,
   type ImageOwner,
   mayRunImage,
 } from '#protocol/auth/image-permission.ts';
+import { createImageProblem } from '#protocol/cluster/problems.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import type { ImageConstraint } from '#protocol/resources/constraints.ts';
 import { getImage } from '#protocol/tasks/spec/container-info.ts';
@@ -44,7 +46,7 @@ export function listPermissionConstraints(users: UserStore, name: string): Image
 }
 
 /** Names the external frameworks that run an image which they could not launch again. */
-export function* listImageWarnings(deps: ImagePermissionDeps, frameworks: Iterable<Framework>) {
+export function* listImageProblems(deps: ImagePermissionDeps, frameworks: Iterable<Framework>) {
   for (const { id, owner, isBundled, launches, executors } of frameworks) {
     if (isBundled || !deps.leader.isSettled()) continue;
     const isAffected = [launches, ...executors.values()].some((group) =>
@@ -54,8 +56,7 @@ export function* listImageWarnings(deps: ImagePermissionDeps, frameworks: Iterab
           ({ info, agentId }) => getImage(info.container) && !isImageAllowed(deps, owner, agentId),
         ),
     );
-    if (isAffected)
-      yield `the containers of the framework ${id} will not start again: ${formatImageDenial(owner)}`;
+    if (isAffected) yield createImageProblem(owner, `the containers of the framework ${id}`);
   }
 }
 

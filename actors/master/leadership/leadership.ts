@@ -30,15 +30,15 @@ import { AclMigration } from '../auth/acl-migration.ts';
 import { requireUsableRole } from '../auth/role-admission.ts';
 import { BundledOwner } from '../bundled/bundled-owner.ts';
 import { IDLE_TICKS } from '../config/options.ts';
-import { listImageWarnings } from '../frameworks/image-permission.ts';
 import { createKernel, type Kernel, type ServingLeadership, tickKernel } from '../kernel/kernel.ts';
 import type { KernelDeps } from '../kernel/layers.ts';
 import type { Counts, LeaderMetricsInput } from '../metrics/prometheus.ts';
-import { MissingRoutes } from '../relay/missing-routes.ts';
+import { toWarningFields } from '../problems/warning-fields.ts';
 import { SupervisorRelay } from '../relay/supervisors.ts';
 import type { SubmissionListener } from '../submissions/listener.ts';
 import { SubmissionServer } from '../submissions/server.ts';
 import { allocate, closeUnbalancedAgents } from './allocation.ts';
+import { addKernelSources } from './problem-sources.ts';
 import type { RecoveredLaunches } from './recovered-launches.ts';
 import { Recovery } from './recovery.ts';
 import { createServiceHost } from './service-host.ts';
@@ -58,7 +58,6 @@ export class Leadership implements ServingLeadership {
   private readonly deps: LeadershipDeps;
   private readonly scope: LeadershipScope;
   private readonly submissions: SubmissionServer;
-  private readonly missingRoutes: MissingRoutes;
   private readonly recovery: Recovery;
   private readonly aclMigration: AclMigration;
   private readonly bundledOwner: BundledOwner;
@@ -132,7 +131,6 @@ export class Leadership implements ServingLeadership {
       serviceHost: createServiceHost(this.kernel, options.bundled.id, options),
     });
     this.bundledOwner.listener = this.bundled.attempts;
-    this.missingRoutes = new MissingRoutes(this.kernel);
     this.natsApi = new NatsDispatcher({
       cluster: options.cluster,
       epoch,
@@ -243,7 +241,7 @@ export class Leadership implements ServingLeadership {
   }
 
   clusterState(): Omit<ClusterState, 'coords'> {
-    const volumeAlerts = this.kernel.volumeController.listAlerts();
+    const problems = this.kernel.problems.list();
     return {
       cluster: this.deps.options.cluster,
       clusterVersion: this.kernel.clusterVersion.current,
@@ -251,17 +249,8 @@ export class Leadership implements ServingLeadership {
       agents: this.kernel.agents.listViews(),
       hosts: this.kernel.hosts.list(),
       frameworks: this.kernel.frameworks.listViews(),
-      problems: this.kernel.problems.list(),
-      warnings: this.listServerWarnings(),
-      copyWarnings: this.kernel.duplicates.warnings(),
-      holdWarnings: this.bundled.listHoldWarnings(),
-      volumeWarnings: volumeAlerts.map(({ message }) => message),
-      volumeAlerts,
-      imageWarnings: [
-        ...this.bundled.listImageWarnings(),
-        ...listImageWarnings(this.kernel, this.kernel.frameworks.all()),
-      ],
-      sharingWarnings: this.listSharingWarnings(),
+      problems,
+      ...toWarningFields(problems),
       tasks: this.bundled.countByState(),
     };
   }
@@ -276,7 +265,8 @@ export class Leadership implements ServingLeadership {
       ...this.kernel.clusterMetrics.report(this.bundled),
       epoch: this.kernel.epoch,
       queueAgeMs: this.bundled.queueAgeMs(this.deps.ports.clock.wallMs()),
-      warnings: this.warnings().length,
+      problems: this.kernel.problems.list(),
+      schedules: this.bundled.listMetrics(),
       services: this.kernel.catalog.listener?.listMetrics() ?? [],
       volumes: this.kernel.volumeController.listUsage(),
       hosts: this.kernel.hosts.list(),
@@ -288,27 +278,6 @@ export class Leadership implements ServingLeadership {
 
   invariants(): void {
     this.kernel.allocator.invariants();
-  }
-
-  warnings(): readonly string[] {
-    return [...this.listServerWarnings(), ...this.kernel.duplicates.warnings()];
-  }
-
-  listSharingWarnings(): readonly string[] {
-    return [
-      ...this.bundled.listSharingWarnings(),
-      ...this.kernel.frameworks.listWarnings(),
-      ...this.kernel.secrets.listWarnings(),
-    ];
-  }
-
-  private listServerWarnings(): readonly string[] {
-    return [
-      ...this.kernel.skipped.warnings(),
-      ...this.bundled.warnings(),
-      ...this.missingRoutes.warnings(),
-      ...(this.kernel.options.describeOtherClusters?.() ?? []),
-    ];
   }
 
   /**
@@ -386,6 +355,7 @@ export class Leadership implements ServingLeadership {
     kernel.revocableLaunches.begin();
     kernel.launchLifecycle.startInspection();
     if (kernel.inspection !== undefined) kernel.agents.startInspection(kernel.inspection);
+    addKernelSources(kernel, this.bundled, this.deps.listener);
     this.isRecovered = true;
     kernel.transport.subscribe(kernel.subjects.toMaster(this.deps.options.masterId), (delivery) =>
       kernel.inbox.receive(delivery),

@@ -2,6 +2,7 @@
 
 import { canRunAs } from '#protocol/auth/accounts.ts';
 import { qualifyName } from '#protocol/auth/owned-names.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import type { AgentId, AttemptId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
 import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import type {
@@ -129,7 +130,7 @@ function createServiceVolumes({
     list: (names, owner) => volumeController.listNamed(names, owner),
     explainLoss(name, owner) {
       const lost = ledger.reservations.getLostVolume(qualifyName(name, owner));
-      return lost && volumeController.explainLoss(lost);
+      return lost && formatProblem(volumeController.explainLoss(lost));
     },
     create: (volume, owner) => volumeController.create(volume, users.onBehalfOf(owner)),
     grow: (sizes, owner) => volumeController.growAll(toGrowths(sizes, owner)),

@@ -2,6 +2,7 @@
 
 import type { Ratios, ResourceShares } from '#protocol/cluster/cluster-api.ts';
 import type { HostSummary } from '#protocol/cluster/host-api.ts';
+import { isMuted, type Problem } from '#protocol/cluster/problems.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { inUnits } from '#protocol/resources/quantities.ts';
@@ -33,7 +34,8 @@ export interface LeaderMetricsInput extends Report {
   readonly tasks: Counts;
   readonly epoch: number;
   readonly queueAgeMs: number;
-  readonly warnings: number;
+  readonly problems: readonly Problem[];
+  readonly schedules: readonly MetricFamily[];
   readonly services: readonly MetricFamily[];
   readonly volumes: readonly VolumeView[];
 }
@@ -128,7 +130,18 @@ function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
     gauge('mesozoo_master_epoch', 'Grows with every change of the leading master', [
       { value: facts.epoch },
     ]),
-    gauge('mesozoo_master_warnings', 'Warnings in "mesozoo status"', [{ value: facts.warnings }]),
+    gauge(
+      'mesozoo_problem',
+      'Always 1; the labels give each problem in "mesozoo status"',
+      facts.problems.map((problem) => {
+        const { code, severity, object } = problem;
+        return { value: 1, labels: { code, severity, object, muted: String(isMuted(problem)) } };
+      }),
+    ),
+    gauge('mesozoo_master_warnings', 'Problems with the code MASTER_WARNING', [
+      { value: facts.problems.filter(({ code }) => code === 'MASTER_WARNING').length },
+    ]),
+    ...facts.schedules,
     gauge('mesozoo_queue_age_seconds', 'Longest current wait of a queued task', [
       { value: facts.queueAgeMs / 1000 },
     ]),

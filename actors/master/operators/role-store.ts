@@ -129,11 +129,12 @@ export class RoleStore {
       .filter((group) => group.length > 0);
   }
 
+  countConfigured(): number {
+    return [...this.deps.roles.all()].filter(({ isConfigured }) => isConfigured).length;
+  }
+
   private enforceRoleLimit(added: number): void {
-    if (added === 0) return;
-    let count = added;
-    for (const { isConfigured } of this.deps.roles.all()) if (isConfigured) count++;
-    if (count > limits.roles)
+    if (added > 0 && this.countConfigured() + added > limits.roles)
       throw new MesozooError(
         'BAD_REQUEST',
         `the limit of ${limits.roles} roles with settings has been reached: remove some first`,

@@ -1,10 +1,10 @@
 /** Derives the cluster's list of problems from the sources that the leader's components add. */
 import {
+  compareSeverity,
   getProblemKey,
   type Problem,
   type ProblemSource,
   type ProblemSources,
-  severities,
 } from '#protocol/cluster/problems.ts';
 
 /** With these, the list fits in one message, and the metric has a bounded number of series. */
@@ -38,14 +38,12 @@ export class ProblemRegistry implements ProblemSources {
   }
 }
 
-export function compareSeverity(a: Problem, b: Problem): number {
-  return severities.indexOf(a.severity) - severities.indexOf(b.severity);
-}
-
 /** Joins several findings about one object, such as two faults of a host. */
 function merge(findings: readonly Problem[]): Problem {
   const join = (field: 'message' | 'remedy') =>
-    [...new Set(findings.map((one) => one[field]))].join('; ').slice(0, MESSAGE_LENGTH_MAX);
+    [...new Set(findings.map((one) => one[field]).filter(Boolean))]
+      .join('; ')
+      .slice(0, MESSAGE_LENGTH_MAX);
   return { ...findings[0]!, message: join('message'), remedy: join('remedy') };
 }
 

@@ -1,4 +1,5 @@
-/** Turns the supervisors' reports of missing NATS routes into warnings of the leading master. */
+/** Turns the supervisors' reports of missing NATS routes into problems of the leading master. */
+import type { Problem } from '#protocol/cluster/problems.ts';
 import {
   describeMissingRoute,
   ROUTE_REPORT_INTERVAL_MS,
@@ -14,25 +15,24 @@ type Deps = Pick<Ports, 'clock' | 'transport'> & { readonly subjects: Subjects }
 
 export class MissingRoutes {
   private readonly clock: Clock;
-  /** Monotonic expiry time, by warning. */
-  private readonly untilMs = new Map<string, number>();
+  /** By the problem's object. `untilMs` is a monotonic time. */
+  private readonly routes = new Map<string, { problem: Problem; untilMs: number }>();
 
   constructor({ clock, transport, subjects }: Deps) {
     this.clock = clock;
     transport.subscribe(subjects.supervisors('unheard'), ({ payload }) => {
       const report = readRouteReport(payload);
       if (report === undefined) return;
-      for (const other of report.others)
-        this.untilMs.set(
-          describeMissingRoute(report.host, other),
-          clock.monotonicMs() + WARNING_MS,
-        );
+      for (const other of report.others) {
+        const problem = describeMissingRoute(report.host, other);
+        this.routes.set(problem.object, { problem, untilMs: clock.monotonicMs() + WARNING_MS });
+      }
     });
   }
 
-  warnings(): string[] {
-    for (const [warning, untilMs] of this.untilMs)
-      if (untilMs <= this.clock.monotonicMs()) this.untilMs.delete(warning);
-    return [...this.untilMs.keys()];
+  listProblems(): Problem[] {
+    for (const [object, { untilMs }] of this.routes)
+      if (untilMs <= this.clock.monotonicMs()) this.routes.delete(object);
+    return Array.from(this.routes.values(), ({ problem }) => problem);
   }
 }

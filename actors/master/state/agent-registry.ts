@@ -288,6 +288,13 @@ export class AgentRegistry {
       .filter((view) => view !== undefined);
   }
 
+  /** Lists only the agents that may have a problem, because a view is costly to build. */
+  listImpairedViews(): AgentView[] {
+    return [...this.agents.values()]
+      .filter(({ id, chart, fault }) => chart.state !== 'active' || fault || this.avoided.has(id))
+      .flatMap((agent) => this.getView(agent) ?? []);
+  }
+
   /** Lists the reachable agents that have withdrawn resources because of a fault. */
   listFaulty(): Agent[] {
     return [...this.agents.values()].filter(

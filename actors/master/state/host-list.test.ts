@@ -1,8 +1,10 @@
 /** A host exists from its join until it leaves. */
+
 import { expect, test } from 'vitest';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { assessHealth, findUpgradeObstacle } from '#protocol/cluster/health.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { TestFramework } from '../../framework/testing/test-framework.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
@@ -33,9 +35,7 @@ function createLab() {
     listAgents: () => cluster.ask('cluster.agents', {}).agents as AgentEntry[],
     listConditions: () => readState().hosts!.map(({ condition }) => condition),
     listProblems: () =>
-      assessHealth({ coords: [], hasQuorum: true, state: readState() }).problems.map(
-        ({ message }) => message,
-      ),
+      assessHealth({ coords: [], hasQuorum: true, state: readState() }).problems.map(formatProblem),
     setRegistry(registry: object) {
       cluster.coord.write('set', { path, data: JSON.stringify(registry) });
       cluster.run(1_000);
@@ -141,7 +141,9 @@ test('a fault degrades the cluster, but does not halt an upgrade', () => {
   agent.withdrawal = { fault: { scope: 'host', reason: 'the disk is full', sinceMs: 1 } };
   cluster.run(3_000);
   expect(listConditions()).toEqual(['up', 'unhealthy']);
-  expect(listProblems()).toEqual(['host gpu cannot start any tasks: the disk is full']);
+  expect(listProblems()).toEqual([
+    expect.stringContaining('host gpu cannot start any tasks: the disk is full'),
+  ]);
   expect(findUpgradeObstacle([], readState())).toBeUndefined();
 });
 
@@ -214,7 +216,9 @@ test('a host that returns without its homes is named before a task needs them', 
   agent.obstacle = { kind: 'directory', path: cwd, message: '/home is not mounted' };
   agent.silent = false;
   cluster.run(2_000);
-  expect(lab.listProblems()).toEqual(['host gpu cannot start some tasks: /home is not mounted']);
+  expect(lab.listProblems()).toEqual([
+    expect.stringContaining('host gpu cannot start some tasks: /home is not mounted'),
+  ]);
 });
 
 test('a mount that hangs under a running task is named, and the task goes on', () => {
@@ -226,7 +230,9 @@ test('a mount that hangs under a running task is named, and the task goes on', (
   cluster.run(1_000);
   agent.obstacle = { kind: 'directory', path: cwd, message: 'no answer' };
   cluster.run(20_000);
-  expect(listProblems()).toEqual(['host gpu cannot start some tasks: no answer']);
+  expect(listProblems()).toEqual([
+    expect.stringContaining('host gpu cannot start some tasks: no answer'),
+  ]);
   agent.obstacle = undefined;
   cluster.run(10_000);
   expect([listProblems(), cluster.get(taskId).state]).toEqual([[], 'TASK_RUNNING']);

@@ -7,7 +7,7 @@ import { type HostEvent, hostMachine } from '#machines/scheduling/host.ts';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { HostNames } from '#protocol/agents/host-names.ts';
 import type { AgentInfo } from '#protocol/agents/messages.ts';
-import { listAgentProblems } from '#protocol/cluster/health.ts';
+import { listAgentProblems } from '#protocol/cluster/agent-problems.ts';
 import type { HostCondition, HostSummary } from '#protocol/cluster/host-api.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { addResources, NOTHING, type Resources } from '#protocol/resources/resources.ts';
@@ -68,6 +68,8 @@ const events = {
 export class HostList {
   /** Set by a higher layer, which withdraws the agent's resources. */
   onDrainInherited: ((agent: Agent) => void) | undefined;
+  /** The agents that belong to a host, or did until they were replaced or their host left. */
+  readonly listedAgents = new WeakSet<Agent>();
   private readonly deps: HostListDeps;
   private readonly hosts = new Map<string, Host>();
   private hostNames = new Set<string>();
@@ -214,6 +216,7 @@ export class HostList {
     const [expected, record] = [this.expected.get(name), this.records.get(name)];
     // No host is configured to run this agent, for example because it was started by hand.
     if (expected === undefined) return;
+    this.listedAgents.add(agent);
     // The agent has the name of a recorded one but another id, for example because its data were
     // replaced. It succeeds the recorded agent, unless that is still connected.
     if (record !== undefined && record.agentId !== id) {

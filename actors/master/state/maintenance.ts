@@ -63,6 +63,10 @@ export class MaintenanceStore {
   private readonly restarting = new Set<AgentId>();
   private readonly restartZnodes = new RecordStore(treePaths.restarts);
 
+  get drainCount(): number {
+    return this.records.size;
+  }
+
   all(): Iterable<readonly [AgentId, MaintenanceRecord]> {
     return this.records;
   }

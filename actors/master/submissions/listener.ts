@@ -51,6 +51,8 @@ export class SubmissionListener {
   readonly requests = new RetainedRequests();
   /** The number of requests that were dropped or truncated, for the metric. */
   droppedCount = 0;
+  /** The monotonic time at which that number last grew. */
+  droppedAtMs = Number.NEGATIVE_INFINITY;
   /** True until this master follows the receipts, leads, or knows that it need not listen. */
   isStarting = true;
   private readonly ports: Ports;
@@ -370,6 +372,7 @@ export class SubmissionListener {
         count: this.droppedCount - this.loggedCount,
       });
     if (this.lifecycle.matches('leading')) this.reportDoubted();
+    if (this.droppedCount > this.loggedCount) this.droppedAtMs = clock.monotonicMs();
     this.loggedCount = this.droppedCount;
     if (this.lifecycle.matches('standby.following'))
       for (const message of listForwards(this.requests.all, this.follower.position!, this.ports))

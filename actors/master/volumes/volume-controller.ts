@@ -2,13 +2,9 @@
 
 import type { z } from 'zod';
 import { parseQualifiedName, qualifyName, toStoredName } from '#protocol/auth/owned-names.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import type { VolumeReplies, VolumeView, volumeRequests } from '#protocol/cluster/volume-api.ts';
-import {
-  formatVolumeName,
-  UNLIMITED_SIZE,
-  type VolumeAlert,
-  warnIfFilling,
-} from '#protocol/cluster/volume-usage.ts';
+import { formatVolumeName, UNLIMITED_SIZE, warnIfFilling } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
@@ -41,8 +37,6 @@ interface Growth {
 }
 
 type Request<Name extends keyof typeof volumeRequests> = z.output<(typeof volumeRequests)[Name]>;
-
-const WARNINGS_MAX = 5;
 
 export class VolumeController {
   private readonly deps: VolumeControllerDeps;
@@ -105,23 +99,17 @@ export class VolumeController {
     return this.listAll().map((one) => this.toView(one, users));
   }
 
-  /** Describes the first few volumes that are lost or nearly full. */
-  listAlerts(): VolumeAlert[] {
-    const lost = this.deps.ledger.reservations.listLostVolumes().slice(0, WARNINGS_MAX);
-    const filling = this.listUsage().flatMap((one) => {
-      const message = warnIfFilling(one);
-      return message ? { name: formatVolumeName(one), isLost: false, message } : [];
-    });
-    const losses = lost.map((one) => ({
-      name: formatVolumeName(this.toView(one, new Map())),
-      isLost: true,
-      message: this.explainLoss(one),
-    }));
-    return [...losses, ...filling.slice(0, WARNINGS_MAX)];
+  /** Lists the volumes that are lost or nearly full. */
+  listProblems(): Problem[] {
+    const lost = this.deps.ledger.reservations.listLostVolumes();
+    return [
+      ...lost.map((one) => this.explainLoss(one)),
+      ...this.listUsage().flatMap(warnIfFilling),
+    ];
   }
 
   /** Says how the volume was lost, and what its owner can do. */
-  explainLoss(lost: LostVolume): string {
+  explainLoss(lost: LostVolume): Problem {
     const { cause, agentId, id, sizeMiB } = lost;
     const view = this.toView(lost, new Map());
     const name = formatVolumeName(view);
@@ -135,7 +123,14 @@ export class VolumeController {
     const create = exists
       ? ''
       : `create it ("mesozoo volume create ${view.name} --size ${size}") and `;
-    return `the volume ${name} is lost, because ${how}: to restore it, ${create}fill it with a task; then, or to start without the data, run "mesozoo volume accept ${name}"`;
+    return {
+      code: 'VOLUME_LOST',
+      severity: 'warning',
+      object: `volume/${name}`,
+      owner: view.owner,
+      message: `the volume ${name} is lost, because ${how}`,
+      remedy: `to restore it, ${create}fill it with a task; then, or to start without the data, run "mesozoo volume accept ${name}"`,
+    };
   }
 
   /** Throws NO_VOLUME, NOT_ALLOWED, or as `checkGrowth` does. */

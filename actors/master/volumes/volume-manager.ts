@@ -5,8 +5,10 @@
  * must not delete user data.
  */
 
+import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { LaunchVolume, StatusUpdate } from '#protocol/agents/messages.ts';
 import { parseQualifiedName, qualifyName } from '#protocol/auth/owned-names.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -67,12 +69,25 @@ export class VolumeManager {
 
   /** Returns the refusal if `holder` may not have `count` more volumes on the agent. */
   findRefusal(agentId: AgentId, holder: Holder, count = 1): MesozooError | undefined {
+    return volumeLimit.findRefusal(this.countVolumes(agentId), holder, count);
+  }
+
+  *listProblems(getHolder: (owner: string) => Holder): Generator<Problem> {
+    const volumes = this.deps.ledger.reservations.allVolumes();
+    for (const agentId of new Set(volumes.map((one) => one.agentId))) {
+      const [name, usage] = [getAgentName(agentId), this.countVolumes(agentId)];
+      for (const problem of volumeLimit.listProblems(`volumes/${name}`, usage, getHolder))
+        yield { ...problem, message: `on ${name}, ${problem.message}` };
+    }
+  }
+
+  private countVolumes(agentId: AgentId) {
     const { reservations } = this.deps.ledger;
     const volumes = reservations.volumesOn(agentId);
     // A destroyed volume has no owner, but takes a slot until its directory is removed.
     const total = volumes.length + (reservations.destroyed.get(agentId)?.length ?? 0);
     const holdings = () => volumes.map(({ owner }) => [owner, 1] as const);
-    return volumeLimit.findRefusal({ total, holdings }, holder, count);
+    return { total, holdings };
   }
 
   /** The disk must be unallocated, and the agent registered. */

@@ -61,12 +61,13 @@ test('a refusal names the largest holder and the remedy', () => {
 });
 
 test.each<[Record<string, number>, Allowance, RegExp | undefined]>([
-  [{ ada: 44, eve: 36 }, 'share', undefined],
-  [{ ada: 45 }, 'share', /ada has used 45 of a share of 50/],
-  [{ ada: 80 }, 'unreserved', undefined],
-  [{ ada: 40, eve: 41 }, 'share', /^81 of at most 100 .*largest holder is eve/],
+  [{ ada: 39, eve: 39 }, 'share', undefined],
+  [{ ada: 40 }, 'share', /ada has used 40 of a share of 50/],
+  [{ ada: 79 }, 'unreserved', undefined],
+  [{ ada: 38, bob: 3, eve: 39 }, 'share', /^80 of at most 100 .*largest holder is eve/],
 ])('the warning for %o with the allowance %s is %s', (amounts, allowance, warning) => {
-  expect(limit.listWarnings(count(amounts), (name) => ({ name, allowance }))).toEqual(
+  const problems = limit.listProblems('schedules', count(amounts), (name) => ({ name, allowance }));
+  expect(Array.from(problems, ({ message }) => message)).toEqual(
     warning ? [expect.stringMatching(warning)] : [],
   );
 });

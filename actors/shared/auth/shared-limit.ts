@@ -5,7 +5,9 @@
  *
  * A limit only refuses growth. Entries that exist stay, whoever holds them.
  */
+
 import type { Allowance } from '#protocol/auth/user-api.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import type { Caller } from './caller.ts';
 
@@ -40,8 +42,8 @@ export interface SharedLimitOptions {
 
 const USER_SHARE = 0.5;
 const UNRESERVED_SHARE = 0.9;
-/** The part of a share, or of the unreserved entries, from which `status` warns. */
-const WARNING_LEVEL = 0.9;
+/** The part of a share, or of a table, from which it is a problem. */
+const WARNING_LEVEL = 0.8;
 
 export class SharedLimit {
   /** What one ordinary user may hold. */
@@ -92,26 +94,52 @@ export class SharedLimit {
     if (refusal !== undefined) throw refusal;
   }
 
-  /** Returns a warning if users will soon be refused, all of them or one who has only a share. */
-  listWarnings(usage: TableUsage, getHolder: (owner: string) => Holder): string[] {
-    const { what, limit } = this.options;
-    const nearlyShare = this.share * WARNING_LEVEL;
-    if (usage.total < nearlyShare) return [];
+  /**
+   * Lists who will soon be refused: all users, or one who has only a share. `table` is the name in
+   * the problems' objects.
+   */
+  *listProblems(
+    table: string,
+    usage: TableUsage,
+    getHolder: (owner: string) => Holder,
+  ): Generator<Problem> {
+    if (usage.total < this.share * WARNING_LEVEL) return;
     const byOwner = sumByOwner(usage);
-    const inUse = `${usage.total} of at most ${limit} ${what} are in use${formatLargest(byOwner)}`;
-    if (usage.total >= this.unreserved * WARNING_LEVEL)
-      return [`${inUse}: only operators can add more than ${this.unreserved}`];
-    return [...byOwner]
-      .filter(([name, amount]) => amount >= nearlyShare && getHolder(name).allowance === 'share')
-      .map(
-        ([name, amount]) =>
-          `${inUse}, and ${name} has used ${amount} of a share of ${this.share}: "mesozoo grant ${name} exceed-share" allows more`,
-      );
+    const { what } = this.options;
+    const remedy = 'remove or end those that are not needed';
+    for (const problem of checkTable(table, usage.total, { ...this.options, remedy })) {
+      const message = `${problem.message}${formatLargest(byOwner)}, and only operators can add more than ${this.unreserved}`;
+      yield { ...problem, message };
+    }
+    for (const [owner, amount] of byOwner) {
+      if (amount < this.share * WARNING_LEVEL || getHolder(owner).allowance !== 'share') continue;
+      yield {
+        code: 'TABLE_FILLING',
+        severity: 'warning',
+        object: `table/${table}/${owner}`,
+        owner,
+        message: `${owner} has used ${amount} of a share of ${this.share} ${what}`,
+        remedy: `${owner} can ${remedy}, or an operator can run "mesozoo grant ${owner} exceed-share"`,
+      };
+    }
   }
 
   private getCeiling({ allowance }: Holder): number {
     return allowance === 'all' ? this.options.limit : this.unreserved;
   }
+}
+
+/** Returns a problem if a limited table, shared or not, is nearly full. */
+export function checkTable(
+  table: string,
+  used: number,
+  { what, limit, remedy }: Omit<SharedLimitOptions, 'code'>,
+): Problem[] {
+  if (used < limit * WARNING_LEVEL) return [];
+  const message = `${used} of at most ${limit} ${what} are in use`;
+  return [
+    { code: 'TABLE_FILLING', severity: 'warning', object: `table/${table}`, message, remedy },
+  ];
 }
 
 /** Counts a table that is too large, or changes too often, to be summed up for each request. */

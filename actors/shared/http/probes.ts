@@ -1,13 +1,13 @@
 /** The responses of `/health` and `/ready`. They need no password, so they carry only codes. */
-import type { Problem } from '#protocol/cluster/health.ts';
+import type { HealthProblem } from '#protocol/cluster/health.ts';
 import type { HttpResponse } from '../../ports/actor.ts';
 import { emptyResponse } from './responses.ts';
 
-export type ProbeProblem = Pick<Problem, 'status' | 'code'>;
+export type ProbeProblem = Pick<HealthProblem, 'status' | 'code'>;
 
 export interface Probes {
   /** Returns why this process cannot serve, or undefined if it can. Sends no message. */
-  findOutage(): Problem['code'] | undefined;
+  findOutage(): ProbeProblem['code'] | undefined;
   /** Calls `done`, now or later, with the problems elsewhere. Called only without an outage. */
   findProblems?(done: (problems: readonly ProbeProblem[]) => void): void;
 }

@@ -4,6 +4,7 @@
 
 import { type Command, InvalidArgumentError } from 'commander';
 import { findQuorumProblems } from '#protocol/cluster/health.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { NatsAddress } from '#runtime/nats/login/address.ts';
 import { readClientAddress, readExternalNats } from '#supervisor/config/external-nats.ts';
@@ -185,7 +186,7 @@ async function listCoords(context: Context): Promise<number> {
     // The list of members is in the tree, which cannot be read without a quorum. The coords still
     // answer a direct query, so we report what they say instead of a bare timeout.
     const [problem] = findQuorumProblems(await queryCoords(context.connection, 0), false);
-    throw new MesozooError('UNAVAILABLE', problem!.message, { cause: error });
+    throw new MesozooError('UNAVAILABLE', formatProblem(problem!), { cause: error });
   });
   if (context.json) context.printJson(coords);
   else

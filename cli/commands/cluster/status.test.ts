@@ -71,7 +71,7 @@ describe('status', () => {
       expect(stdout).toMatch(line);
   });
 
-  test('names a service that is being deployed, without calling the cluster degraded', async () => {
+  test('a service that is being deployed is no problem', async () => {
     const cluster = new FakeCluster({ skipsWaits: true });
     const web = { name: 'web', state: 'deploying', ready: 0, desired: 2 };
     const db = { name: 'db', state: 'healthy', ready: 1, desired: 1 };
@@ -81,13 +81,11 @@ describe('status', () => {
     expect(await cluster.run('status')).toMatchObject({
       exitCode: 0,
       stdout: expect.stringContaining('Services: 1 healthy, 1 deploying\n'),
-      stderr: expect.stringMatching(
-        /^mesozoo: the service web is waiting for instances \(0 of 2 ready\).*\n$/,
-      ),
+      stderr: '',
     });
   });
 
-  test('names the services that a lost volume affects in its line', async () => {
+  test('names the services that a lost volume affects in its line, with a leader of release 1.3', async () => {
     const cluster = new FakeCluster({ skipsWaits: true });
     const down = { state: 'degraded', ready: 0, desired: 1 };
     const db = { ...down, name: 'db', blockedBy: { kind: 'volume', name: 'data' } };
@@ -104,7 +102,7 @@ describe('status', () => {
     expect(await cluster.run('status')).toMatchObject({
       exitCode: 4,
       stdout: expect.stringContaining('Health: degraded'),
-      stderr: `mesozoo: ${message}; affected services: db is down, web is down\n`,
+      stderr: `degraded: VOLUME_LOST volume/data\n  ${message}; affected services: db, web\n`,
     });
   });
 

@@ -4,9 +4,9 @@ import type { Command } from 'commander';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { deriveAgentState, formatAgentReason } from '#protocol/cluster/agent-api.ts';
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
-import { type CoordReport, listSilentCoords } from '#protocol/cluster/health.ts';
+import { type CoordReport, formatHealth, listSilentCoords } from '#protocol/cluster/health.ts';
+import { formatProblem, groupByCause, type Problem } from '#protocol/cluster/problems.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
-import { isCausedBy } from '#protocol/services/service-alerts.ts';
 import type { ServiceSummary } from '#protocol/services/service-views.ts';
 import { taskStates } from '#protocol/tasks/task-states.ts';
 import {
@@ -23,7 +23,6 @@ import { createAgentFormatter, formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatNumber, formatPairs, formatPercent, formatTable } from '../../format/table.ts';
 import { formatMessage, formatState as formatServiceState } from '../../services/format.ts';
-import { type ClusterAlert, listAlerts } from '../../services/health.ts';
 import { defineHistory } from '../tasks/history.ts';
 import { addAlertCommands } from './alerts.ts';
 import { formatHosts } from './host.ts';
@@ -51,7 +50,7 @@ revocable tasks, which count in RU but not in RAR.
 
 Exits with 0 if the cluster is healthy, 4 if it is degraded, 1 if it is unavailable, and 3 without a connection.
 A host that is down or cannot start tasks degrades it, unless the host is drained, and so does a failing service.
-Images that lack a permission, and lost or nearly full volumes are named, but do not change the exit code.
+Each problem is listed with its remedy. A warning, such as a failing schedule, or a muted problem does not change the exit code.
 
 Examples:
   mesozoo status
@@ -77,9 +76,7 @@ Examples:
       context.report(
         `mesozoo: no master or coord of the cluster "${context.connection.cluster}" responds`,
       );
-    else
-      for (const line of listAlerts(listClusterAlerts(status), status.services ?? [], nowMs))
-        context.report(`mesozoo: ${sanitize(line)}`);
+    else for (const line of formatProblems(health.problems, nowMs)) context.report(sanitize(line));
     const pending = describePendingFinalization(status);
     if (pending !== undefined) context.report(`mesozoo: ${sanitize(pending)}`);
     for (const reply of (await failingLogs) ?? [])
@@ -106,28 +103,16 @@ async function listFullDisks(): Promise<string[]> {
   return verdicts.filter(({ level }) => level === 'error').map(({ text }) => text);
 }
 
-function listClusterAlerts({ health, state }: AssessedStatus): ClusterAlert[] {
-  const { agents = [], hosts = [], volumeWarnings = [], volumeAlerts } = state ?? {};
-  const unreachable = agents
-    .filter((one) => one.state === 'unreachable' && !one.drain)
-    .map((one) => one.agentId);
-  return [
-    // `listAlerts` groups the services by their causes.
-    ...health.problems
-      .filter(({ code }) => code !== 'SERVICE_DEGRADED')
-      .map(({ code, message, host }) => {
-        const agentIds = hosts.find(({ name }) => name === host)?.agents ?? unreachable;
-        const covers = code === 'AGENT_UNREACHABLE' ? isCausedBy('agent', ...agentIds) : undefined;
-        return { message, covers };
-      }),
-    ...volumeWarnings.map((message, at) => ({
-      message: formatMessage(message),
-      covers: volumeAlerts && isCausedBy('volume', volumeAlerts[at]!.name),
-    })),
-    ...[...(state?.imageWarnings ?? []), ...(state?.sharingWarnings ?? [])].map((message) => ({
-      message,
-    })),
-  ];
+/** Yields two lines for each cause. The first has the code and the object, which a mute names. */
+function* formatProblems(problems: readonly Problem[], nowMs: number): Generator<string> {
+  for (const problem of groupByCause(problems)) {
+    const { severity, code, object, sinceMs, mutedUntilMs, affected } = problem;
+    const age = sinceMs === undefined ? '' : `, for ${formatDuration(nowMs - sinceMs)}`;
+    const mute = mutedUntilMs ? `, muted for another ${formatDuration(mutedUntilMs - nowMs)}` : '';
+    const effects = affected.length === 0 ? '' : `; affected services: ${affected.join(', ')}`;
+    yield `${severity}: ${code} ${object}${age}${mute}`;
+    yield `  ${formatMessage(formatProblem(problem))}${effects}`;
+  }
 }
 
 /**
@@ -150,7 +135,7 @@ export function formatStatus(status: AssessedStatus, nowMs: number, coloured: bo
     state === undefined ? undefined : formatTaskCounts(state, coloured),
     services.length === 0 ? undefined : formatServiceCounts(services),
     metrics === undefined ? undefined : formatMetrics(metrics),
-    `Health: ${health.status}\n`,
+    `Health: ${formatHealth(health)}\n`,
   ]
     .filter((part) => part !== undefined)
     .join('\n');

@@ -5,7 +5,10 @@ import { type ClusterReport, checkCluster } from './diagnosis.ts';
 
 test('doctor reports failures, other versions, failing logs and wrong clocks', () => {
   const report = {
-    health: { status: 'unavailable', problems: [{ status: 'unavailable', message: 'no quorum' }] },
+    health: {
+      status: 'unavailable',
+      problems: [{ status: 'unavailable', message: 'no quorum', remedy: '' }],
+    },
     masters: [{ version }],
     coords: [{ version: '0.0.1' }],
     processes: [

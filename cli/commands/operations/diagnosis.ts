@@ -2,6 +2,8 @@
 
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
+import { formatHealth } from '#protocol/cluster/health.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import { MEMBERSHIP_FILE, readMembership } from '#runtime/auth/membership.ts';
 import { findMembership } from '#runtime/nats/user-connection.ts';
@@ -137,9 +139,9 @@ function* checkAgentLimits({ state }: ClusterReport, checkedHost: string | undef
 }
 
 export function* checkCluster({ health, masters, coords, state, processes }: ClusterReport) {
-  if (health.status === 'healthy') yield ok('healthy');
-  for (const { status, message } of health.problems)
-    yield status === 'degraded' ? warning(message) : error(message);
+  if (health.status === 'healthy') yield ok(formatHealth(health));
+  for (const problem of health.problems)
+    yield (problem.status === 'unavailable' ? error : warning)(formatProblem(problem));
   const members = [...masters, ...coords, ...(state?.agents ?? [])];
   const others = new Set(members.map((each) => each.version ?? 'an unknown version'));
   others.delete(version);

@@ -278,6 +278,7 @@ function formatDetails(view: ScheduleView): string {
       'last',
       last ? `${formatLocalTime(last.dueAtMs)} ${last.taskId} ${formatState(last.state)}` : '-',
     ],
+    ['last success', view.lastSuccess ? formatLocalTime(view.lastSuccess.atMs) : '-'],
     ['last skipped', skipped ? `${formatLocalTime(skipped.dueAtMs)} ${skipped.reason}` : '-'],
   ]);
 }

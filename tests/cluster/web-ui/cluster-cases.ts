@@ -14,7 +14,7 @@ export function clusterCases(fixture: () => Fixture): void {
       await see('of 1 agent active', '.summary');
       const { taskId } = await call('task.submit', { name: 'breaks', command: 'exit 3' });
       const { number } = await call<{ number: number }>('task.get', { taskId });
-      await see(`Task ${number} (breaks) failed`, '.alerts');
+      await see(`Task ${number} (breaks) failed`, '.failures');
       await see(`${number} breaks`, '.my-tasks');
       await press('View task');
       await page.waitForSelector('main.view-task');

@@ -146,7 +146,7 @@ export function serviceCases(fixture: () => Fixture): void {
     await call('service.apply', { ...client, dependsOn: ['crashes'] });
     onTestFinished(async () => void (await call('service.remove', { name: 'client' })));
     const opened = await open('');
-    await opened.see('Service crashes is in a crash loop', '.alerts');
+    await opened.see('The service crashes is in a crash loop', '.alerts');
     await opened.see('Affected services: client', '.alerts');
     const alerts = await opened.page.$$eval('.alerts li', (all) =>
       all.map((one) => one.textContent),
@@ -207,7 +207,7 @@ export function serviceCases(fixture: () => Fixture): void {
     await call('service.apply', { name: 'many', count: 1000, command: 'true', constraints });
     onTestFinished(async () => void (await call('service.remove', { name: 'many' })));
     const { page, see, press, fill } = await open('');
-    await see('Service many cannot be scheduled', '.alerts');
+    await see('The service many cannot be scheduled', '.alerts');
     await page.locator('.alerts [href="#/services/many"]').click();
     await see('0 ready, 1,000 desired');
     await see('constraints hold for no agent', '.instances');

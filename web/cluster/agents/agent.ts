@@ -75,13 +75,7 @@ export function Agent({ agentId }: { agentId: string }): VNode {
 }
 
 /** Returns the rest of a sentence that begins with the agent's state or host name. */
-export function formatStateDetails({
-  state,
-  attempts,
-  drain,
-  unreachable,
-  ...agent
-}: AgentRow): string {
+function formatStateDetails({ state, attempts, drain, unreachable, ...agent }: AgentRow): string {
   const since = (atMs?: number) => (atMs === undefined ? '' : ` since ${formatTime(atMs)}`);
   const tasks = pluralize(attempts, 'task');
   if (state === 'gone') return `${since(agent.goneSinceMs)}: permanently removed.`;

@@ -1,4 +1,4 @@
-/** The Overview: summary counters, alerts, the user's tasks, role shares, agents and metrics. */
+/** The Overview: summary counters, problems, the user's tasks, role shares, agents and metrics. */
 
 import type { VNode } from 'preact';
 import { useRef } from 'preact/hooks';
@@ -15,7 +15,6 @@ import { StatusIcon } from '../components/status-icon.ts';
 import { Clock, Since } from '../components/time.ts';
 import { rowKeys, useKeys } from '../navigation/keys.ts';
 import { buildHref } from '../navigation/route.ts';
-import { useMembers } from '../quorum/members.ts';
 import {
   Counts,
   getDominantResource,
@@ -26,7 +25,13 @@ import {
   useRoles,
 } from '../roles/shares.ts';
 import { StateIcon, TaskNumber, TaskStatus } from '../tasks/states.ts';
-import { type Alert, deriveAlerts, getTaskRows, RECENT_FAILURES_QUERY } from './alerts.ts';
+import {
+  type Alert,
+  getFailureAlerts,
+  getProblemAlerts,
+  getTaskRows,
+  RECENT_FAILURES_QUERY,
+} from './alerts.ts';
 import { MetricsPanel, Summary } from './summary.ts';
 
 const ROLES_SHOWN = 10;
@@ -35,8 +40,6 @@ const MY_TASKS_SHOWN = 6;
 export function OverviewPage(): VNode {
   const overview = useRequest('cluster.overview', {});
   const roles = useRoles();
-  const members = useMembers(5_000);
-  const services = useRequest('service.list', {}, { everyMs: 3_000 });
   const waiting = useSearch({ search: 'state:waiting', reverse: true, limit: 1 });
   const failed = useSearch({
     search: RECENT_FAILURES_QUERY,
@@ -57,20 +60,14 @@ export function OverviewPage(): VNode {
         },
   );
   useKeys(rowKeys);
-  const alerts = deriveAlerts({
-    overview: overview.value,
-    roles: roles.value,
-    members: members.value,
-    services: services.value?.services,
-    failed: failed.value,
-    mentionedTasks: getTaskRows(element.value),
-    nowMs: clusterNowMs(),
-  });
+  const problems = overview.value ? getProblemAlerts(overview.value, clusterNowMs()) : [];
+  const failures = failed.value ? getFailureAlerts(failed.value, getTaskRows(element.value)) : [];
   const columns = Object.values(overview.value?.columns ?? {})[0];
   return html`<${Summary} overview=${overview.value} waiting=${waiting.value} hour=${failed.value} />
     <div class="columns">
       <div class="column">
-        <${Alerts} alerts=${alerts} sources=${[overview, roles, members, services, failed]} />
+        <${Alerts} title="Problems" name="problems" alerts=${problems} result=${overview} />
+        ${failures.length > 0 && html`<${Alerts} title="Recent failures" name="failures" alerts=${failures} result=${failed} />`}
         <${MyTasks} />
         <${Shares} result=${roles} total=${overview.value?.resources.total ?? {}} />
       </div>
@@ -99,29 +96,22 @@ function useSearch(body: object | undefined): RequestState<SearchReply> {
   return usePolling(body && JSON.stringify(body), load, { everyMs: 3_000 });
 }
 
-function Alerts({
-  alerts,
-  sources,
-}: {
-  alerts: readonly Alert[];
-  sources: readonly RequestState<unknown>[];
-}): VNode {
-  // Show "No alerts" only after every source has replied.
-  const missing = sources.find(({ value }) => value === undefined);
-  const note = alerts.length > 1 && `${alerts.length}, most severe first`;
-  return html`<${Panel} title="Alerts" note=${note} class="alerts" result=${alerts.length === 0 || missing?.error ? missing : undefined}>
-    ${alerts.length === 0 && !missing && html`<p class="pad status-summary"><${StatusIcon} kind="done" /><span>No alerts.</span></p>`}
+interface AlertsProps {
+  readonly title: string;
+  /** The panel's class. */
+  readonly name: string;
+  readonly alerts: readonly Alert[];
+  readonly result: RequestState<unknown>;
+}
+
+function Alerts({ title, name, alerts, result }: AlertsProps): VNode {
+  return html`<${Panel} title=${title} class=${`alerts ${name}`} result=${result}>
+    ${alerts.length === 0 && result.value && html`<p class="pad status-summary"><${StatusIcon} kind="done" /><span>No problems.</span></p>`}
     <ol>
       ${alerts.map(
-        ({
-          severity,
-          title,
-          text,
-          sinceMs,
-          action,
-        }) => html`<li key=${action ? `${title} ${action[1]}` : text}>
+        ({ severity, title, text, note, sinceMs, action }) => html`<li key=${note ?? title}>
           <${StatusIcon} kind=${severity} label=${severity === 'fail' ? 'Critical' : 'Warning'} />
-          <div><h3>${title}</h3><p>${text}</p></div>
+          <div><h3>${title}</h3><p>${text}</p>${note && html`<small>${note}</small>`}</div>
           <small>${sinceMs && html`<${Since} atMs=${sinceMs} />`}</small>
           ${action && html`<a class="button" data-row href=${action[1]}>${action[0]}</a>`}
         </li>`,

@@ -3,12 +3,14 @@
  * before an operation enters the log: coords of the previous release apply the same log, so `apply`
  * must not change.
  */
+
 import { digestId } from '#actors/client/system-acl.ts';
 import type { OperationDone } from '#actors/coord/replication/forwarding.ts';
 import type { SessionStart } from '#actors/coord/sessions/member-session.ts';
 import { errorBody, multiFailure } from '#actors/coord/znodes/codec/result-codec.ts';
 import type { ZnodeState } from '#actors/coord/znodes/model/contract.ts';
 import { readKeyring, type SecretSource } from '#protocol/auth/keyring.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import type { ErrorBody } from '#protocol/core/errors.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
 import type { Identity, Operation, WriteOperation } from '#protocol/znodes/operations.ts';
@@ -114,7 +116,7 @@ export class ClientAccess {
     }
     const verdict = this.data.check(operations);
     if ('refusedIndex' in verdict) {
-      const error = errorBody('QUOTA_EXCEEDED', this.data.describe());
+      const error = errorBody('QUOTA_EXCEEDED', formatProblem(this.data.describe()));
       return submit(
         { ...request, body: FAILING_WRITE },
         failWith(error, write, verdict.refusedIndex, done),

@@ -4,9 +4,11 @@
  * The coord that receives a write checks it against its own tree and its own writes in flight. It
  * does not see the writes in flight at other coords, so the tree can exceed the limit by those.
  */
+
 import { measureAcl } from '#actors/coord/znodes/model/acl.ts';
 import type { ZnodeState } from '#actors/coord/znodes/model/contract.ts';
 import { measureNode } from '#actors/coord/znodes/store/usage.ts';
+import type { ProblemText } from '#protocol/cluster/problems.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
 import type { CoordSettings } from './coord-settings.ts';
@@ -55,14 +57,17 @@ export class DataLimit {
   }
 
   /** Names the usage, the limit and the remedy. */
-  describe(): string {
+  describe(): ProblemText {
     const [used, limit] = [this.usedBytes, this.settings.limitBytes].map(
       (bytes) => Math.round((10 * bytes) / MIB) / 10,
     );
-    return `the znodes of clients take ${used} of at most ${limit} MiB, and writes beyond that are refused: delete znodes, or raise the limit with "mesozoo up --znode-data-mib N"`;
+    return {
+      message: `the znodes of clients take ${used} of at most ${limit} MiB, and writes beyond that are refused`,
+      remedy: 'delete znodes, or raise the limit with "mesozoo up --znode-data-mib N"',
+    };
   }
 
-  findWarning(): string | undefined {
+  findWarning(): ProblemText | undefined {
     return this.usedBytes >= WARNING_SHARE * this.settings.limitBytes ? this.describe() : undefined;
   }
 

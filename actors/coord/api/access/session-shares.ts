@@ -5,10 +5,12 @@
  * tag of the holder into the first bytes of the session's password. Every coord can then count by
  * holder, also after the session has moved, and release 1.3 sees only another random password.
  */
+
 import { createHash } from 'node:crypto';
 import type { ZnodeState } from '#actors/coord/znodes/model/contract.ts';
 import { HOLDER_TAG_BYTES } from '#actors/coord/znodes/sessions/sessions.ts';
 import { OwnerCounts, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
+import type { ProblemText } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Login } from './logins.ts';
 
@@ -78,13 +80,14 @@ export class SessionShares {
   }
 
   /** Names the largest holder if the table is filling up, and if this coord knows the name. */
-  findWarning(): string | undefined {
+  findWarning(): ProblemText | undefined {
     const { clientSessionCount: total, sessionsByHolder } = this.state();
     const [tag = '', count = 0] =
       [...sessionsByHolder.holdings()].sort((a, b) => b[1] - a[1])[0] ?? [];
     const isFilling = count >= WARNING_SHARE * this.limit || total >= KIND_SHARE * this.limit;
     if (!isFilling || !this.names.has(tag)) return undefined;
-    return `${total} of at most ${this.limit} sessions are open, and one holder gets at most half (the largest holder is ${this.names.get(tag)}, with ${count}): ${REMEDY}`;
+    const message = `${total} of at most ${this.limit} sessions are open, and one holder gets at most half (the largest holder is ${this.names.get(tag)}, with ${count})`;
+    return { message, remedy: REMEDY };
   }
 
   private requireRoom({ evidence }: SessionHolder): void {
@@ -98,7 +101,7 @@ export class SessionShares {
     if (sum(evidence) < KIND_SHARE * this.limit && unproven < UNPROVEN_SHARE * this.limit) return;
     throw new MesozooError(
       'TOO_MANY_REQUESTS',
-      `clients that open sessions without a password have used up their part; ${this.findWarning() ?? REMEDY}`,
+      `clients that open sessions without a password have used up their part; ${this.findWarning()?.message ?? 'no more are allowed'}: ${REMEDY}`,
     );
   }
 

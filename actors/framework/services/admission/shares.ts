@@ -45,11 +45,11 @@ export function checkShares(
   instanceLimit.require(countInstances(store), holder, growth);
 }
 
-export function listShareWarnings(store: ServiceStore, getHolder: (owner: string) => Holder) {
+export function listShareProblems(store: ServiceStore, getHolder: (owner: string) => Holder) {
   return [
-    ...serviceLimit.listWarnings(countServices(store), getHolder),
-    ...instanceLimit.listWarnings(countInstances(store), getHolder),
-    ...store.config.listWarnings(getHolder),
+    ...serviceLimit.listProblems('services', countServices(store), getHolder),
+    ...instanceLimit.listProblems('instances', countInstances(store), getHolder),
+    ...store.config.listProblems(getHolder),
   ];
 }
 

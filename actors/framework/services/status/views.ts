@@ -1,6 +1,7 @@
 /** Builds the public views of a service, as one caller may see them. */
 
 import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import { warnIfFilling } from '#protocol/cluster/volume-usage.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
@@ -118,7 +119,7 @@ export function toStatus(
     ...registry.listErrors(service.name),
     ...listWarnings(deps, service, isInspected),
     ...listPlacementWarnings(deps, service),
-    ...(volumes ?? []).flatMap((one) => warnIfFilling(one) ?? []),
+    ...(volumes ?? []).flatMap(warnIfFilling).map(formatProblem),
     ...listProxyWarnings(deps.serviceHost.catalog, service),
   ];
   return {

@@ -1,4 +1,5 @@
 /** Holds the versions of all configuration keys. Each version is one immutable record. */
+
 import {
   type Allowance,
   countEntries,
@@ -7,6 +8,7 @@ import {
   SharedLimit,
   type TableUsage,
 } from '#actors/shared/auth/shared-limit.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { ConfigVersionView } from '#protocol/services/config-api.ts';
@@ -133,10 +135,10 @@ export class ConfigStore {
     this.byKey.delete(key);
   }
 
-  listWarnings(getHolder: (owner: string) => Holder): string[] {
+  listProblems(getHolder: (owner: string) => Holder): Iterable<Problem> {
     return [
-      ...keyLimit.listWarnings(this.countKeys(), getHolder),
-      ...byteLimit.listWarnings(this.storedBytes, getHolder),
+      ...keyLimit.listProblems('config-keys', this.countKeys(), getHolder),
+      ...byteLimit.listProblems('config-bytes', this.storedBytes, getHolder),
     ];
   }
 

@@ -10,10 +10,10 @@ export function getOwner({ name }: Schedule): string {
   return parseQualifiedName(name).owner;
 }
 
-/** Returns the ids that the tasks of the next run will have. */
-export function listNextTaskIds(schedule: Schedule): TaskId[] {
+/** Returns the ids of the tasks of the run with this number, by default the next one. */
+export function listTaskIds(schedule: Schedule, run?: number): TaskId[] {
   return listScheduledTasks(schedule.definition).map((_, at) =>
-    deriveTaskId(buildKey(schedule, at), getOwner(schedule)),
+    deriveTaskId(buildKey(schedule, at, run), getOwner(schedule)),
   );
 }
 
@@ -21,7 +21,7 @@ export function listNextTaskIds(schedule: Schedule): TaskId[] {
 export function buildRun(schedule: Schedule, dueAtMs: number): Submission[] {
   const { name, owner } = parseQualifiedName(schedule.name);
   const tasks = listScheduledTasks(schedule.definition);
-  const ids = listNextTaskIds(schedule);
+  const ids = listTaskIds(schedule);
   const getId = (other: string) => ids[tasks.findIndex(({ request }) => request.name === other)]!;
   const variables = { MESOZOO_SCHEDULE: name, MESOZOO_DUE_AT: new Date(dueAtMs).toISOString() };
   return tasks.map(({ request, dependsOn = [], ...rest }, at) => ({
@@ -47,7 +47,16 @@ export function getDueAtMs({ progress }: Schedule, { request, submittedAtMs }: T
   return isScheduled ? nextAtMs : Math.floor(submittedAtMs);
 }
 
-function buildKey({ name, definition, progress }: Schedule, position: number): string {
-  const key = `cron/${name}/${definition.addedAtMs}/${progress.runs + 1}`;
+/** Returns the number in a key of `buildKey`. Any task may have such a key, so check its id too. */
+export function parseRunNumber({ name }: Schedule, { request }: Task): number {
+  return Number(request.idempotencyKey?.slice(`cron/${name}/`.length).split('/')[1]);
+}
+
+function buildKey(
+  { name, definition, progress }: Schedule,
+  position: number,
+  run = progress.runs + 1,
+): string {
+  const key = `cron/${name}/${definition.addedAtMs}/${run}`;
   return position === 0 ? key : `${key}/${position}`;
 }

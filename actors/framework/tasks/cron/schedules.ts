@@ -12,23 +12,23 @@ import {
   SharedLimit,
   toHolder,
 } from '#actors/shared/auth/shared-limit.ts';
-import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { parseQualifiedName, qualifyName, toStoredName } from '#protocol/auth/owned-names.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { CronReplies, ScheduleRequest, ScheduleView } from '#protocol/tasks/cron-api.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
-import { hashRequest } from '../model/identity.ts';
 import { type Submission, toPayloadView } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { mayControlTask, redactRequest } from '../queries/authorization.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import type { Admission } from '../submit/admission.ts';
 import { Calendar } from './calendar.ts';
-import { buildRun, getDueAtMs, getOwner, listNextTaskIds } from './runs.ts';
+import { assessEnd, assessSchedule, computeOverdueAtMs } from './outcomes.ts';
+import { buildRun, getDueAtMs, getOwner, listTaskIds, parseRunNumber } from './runs.ts';
 import {
-  type Definition,
+  isSameDefinition,
   listScheduledTasks,
   type Schedule,
   type ScheduledTask,
@@ -77,7 +77,7 @@ export class CronScheduler {
    */
   onRecovered(): void {
     for (const schedule of this.store.byName.values()) {
-      const [unrecorded] = this.findTasks(listNextTaskIds(schedule));
+      const [unrecorded] = this.findTasks(listTaskIds(schedule));
       // A run can be a job of several tasks, and the previous leader may have written only some of
       // them. `startRun` submits the others.
       if (unrecorded !== undefined)
@@ -121,12 +121,18 @@ export class CronScheduler {
     if (before === undefined)
       scheduleLimit.require(countEntries(this.store.byName, getOwner), toHolder(caller));
     this.store.put(schedule);
+    // Another timetable explains another wait. A deployment that repeats the same one does not.
+    if (before?.definition.schedule !== when.schedule)
+      this.store.update(schedule, { overdueAtMs: undefined });
     if (!progress.paused) this.store.update(schedule, { nextAtMs });
     return this.toView(schedule, caller);
   }
 
-  listWarnings(getHolder: (owner: string) => Holder): string[] {
-    return scheduleLimit.listWarnings(countEntries(this.store.byName, getOwner), getHolder);
+  *listProblems(getHolder: (owner: string) => Holder): Generator<Problem> {
+    const { byName } = this.store;
+    const nowMs = this.deps.clock.wallMs();
+    for (const one of byName.values()) yield* assessSchedule(one, this.findLiveTask(one), nowMs);
+    yield* scheduleLimit.listProblems('schedules', countEntries(byName, getOwner), getHolder);
   }
 
   /** Throws NO_SCHEDULE. `remove`, `setPaused` and `runNow` also throw NOT_ALLOWED. */
@@ -146,6 +152,7 @@ export class CronScheduler {
     if (schedule.progress.paused !== paused)
       this.store.update(schedule, {
         paused,
+        overdueAtMs: undefined,
         nextAtMs: paused ? undefined : this.nextFromNow(schedule),
       });
     return this.toView(schedule, caller);
@@ -201,6 +208,7 @@ export class CronScheduler {
       if (budget <= 0) break;
       budget -= listScheduledTasks(schedule.definition).length;
       this.runIfAllowed(schedule, dueAt(schedule), nowMs);
+      this.store.update(schedule, { overdueAtMs: computeOverdueAtMs(schedule.progress) });
     }
   }
 
@@ -208,10 +216,22 @@ export class CronScheduler {
    * Called for every task that ends. A schedule stores the result of its last run, because the task
    * is archived eventually. For a job, the first task that did not finish determines it.
    */
-  onTaskEnded({ id, owner, request, chart: { state } }: Task): void {
+  onTaskEnded(task: Task): void {
+    const { id, owner, request } = task;
+    const { state } = task.chart;
     const schedule = this.store.byName.get(qualifyName(request.env.MESOZOO_SCHEDULE ?? '', owner));
-    // The task belongs to no existing schedule, or to a run before the last.
-    if (schedule === undefined || !listLastTaskIds(schedule).includes(id)) return;
+    if (schedule === undefined) return;
+    // If runs overlap, each may end only after the next has started, and must count all the same.
+    const isOfLastRun = listLastTaskIds(schedule).includes(id);
+    const run = isOfLastRun ? schedule.progress.runs : parseRunNumber(schedule, task);
+    if (Number.isNaN(run) || run > schedule.progress.runs) return;
+    const ids: readonly string[] = isOfLastRun
+      ? listLastTaskIds(schedule)
+      : listTaskIds(schedule, run);
+    const outcome =
+      ids.includes(id) && assessEnd(schedule.progress, task, run, this.findTasks(ids));
+    if (outcome) this.store.update(schedule, outcome);
+    if (!isOfLastRun) return;
     const lastRun = schedule.progress.lastRun!;
     const hasFailed = isFinal(lastRun.state) && lastRun.state !== 'TASK_FINISHED';
     if (lastRun.state !== state && (lastRun.taskId === id || !hasFailed))
@@ -258,7 +278,9 @@ export class CronScheduler {
       skip(`the previous run, ${blocking.id}, was still ${blocking.chart.state}`);
     else {
       const error = this.startRun(schedule, dueAtMs, nowMs);
-      if (error !== undefined) skip(error.message);
+      if (error === undefined) return;
+      skip(error.message);
+      this.store.update(schedule, { failure: { run: schedule.progress.runs } });
     }
   }
 
@@ -268,7 +290,7 @@ export class CronScheduler {
    */
   private startRun(schedule: Schedule, dueAtMs: number, atMs: number): MesozooError | undefined {
     const { calendar, progress } = schedule;
-    const ids = listNextTaskIds(schedule);
+    const ids = listTaskIds(schedule);
     let rejection: MesozooError | undefined;
     try {
       for (const [at, submission] of buildRun(schedule, dueAtMs).entries())
@@ -371,22 +393,4 @@ function listLastTaskIds({ progress: { lastRun } }: Schedule): readonly string[]
 function getPublicId(schedule: Schedule, caller: Caller): string {
   const { name, owner } = parseQualifiedName(schedule.name);
   return qualifyName(name, owner, caller.name);
-}
-
-/**
- * Ignores the encrypted payloads, as idempotency keys do, but treats changed secrets as a
- * difference.
- */
-function isSameDefinition(a: Definition, b: Definition): boolean {
-  const serialize = (definition: Definition) => {
-    const { submission, others, addedAtMs, ...when } = definition;
-    const tasks = listScheduledTasks(definition).map(({ request, payload, dependsOn = [] }) => [
-      hashRequest({ request, payload }),
-      dependsOn,
-      payload?.notify !== undefined,
-      payload?.secretsId,
-    ]);
-    return toCanonicalJson([when, tasks]);
-  };
-  return serialize(a) === serialize(b);
 }

@@ -3,11 +3,13 @@
 import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { RecordStore, ROOT } from '#actors/client/system/record-store.ts';
 import { TreeReader, type TreeReaderDeps } from '#actors/client/tree-reader.ts';
+import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { decodeStored } from '#protocol/core/checks.ts';
 import type { ScheduledJobTask, ScheduleView } from '#protocol/tasks/cron-api.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { storedProgress, storedSchedule } from '#protocol/znodes/stored-records.ts';
+import { hashRequest } from '../model/identity.ts';
 import type { Submission } from '../model/submission.ts';
 import { Calendar } from './calendar.ts';
 
@@ -31,7 +33,14 @@ export function listScheduledTasks({ submission, others = [] }: Definition): Sch
 /** The data of `/mesozoo/cron/<name>/state`, rewritten at each run. */
 export type Progress = Pick<
   ScheduleView,
-  'paused' | 'nextAtMs' | 'runs' | 'lastRun' | 'lastSkipped'
+  | 'paused'
+  | 'nextAtMs'
+  | 'runs'
+  | 'lastRun'
+  | 'lastSkipped'
+  | 'lastSuccess'
+  | 'failure'
+  | 'overdueAtMs'
 >;
 
 export interface Schedule {
@@ -121,4 +130,22 @@ export class ScheduleStore {
       this.reader.skip(treePaths.schedule(name), error, state && [treePaths.scheduleState(name)]);
     }
   }
+}
+
+/**
+ * Ignores the encrypted payloads, as idempotency keys do, but treats changed secrets as a
+ * difference.
+ */
+export function isSameDefinition(a: Definition, b: Definition): boolean {
+  const serialize = (definition: Definition) => {
+    const { submission, others, addedAtMs, ...when } = definition;
+    const tasks = listScheduledTasks(definition).map(({ request, payload, dependsOn = [] }) => [
+      hashRequest({ request, payload }),
+      dependsOn,
+      payload?.notify !== undefined,
+      payload?.secretsId,
+    ]);
+    return toCanonicalJson([when, tasks]);
+  };
+  return serialize(a) === serialize(b);
 }

@@ -9,6 +9,12 @@
 
 import { getTrustedClock } from '#actors/core/retention-clock.ts';
 import type { KeyRecord } from '#actors/ports/history-store.ts';
+import {
+  createMasterWarning,
+  formatProblem,
+  type Problem,
+  type ProblemText,
+} from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { HistoryView } from '#protocol/tasks/history-api.ts';
 import { deriveTaskId } from '../model/identity.ts';
@@ -68,7 +74,7 @@ export class HistoryHealth {
     if (replica.writeError !== undefined && taskStore.endedCount >= 2 * retention.countMax)
       throw new MesozooError(
         'NO_HISTORY',
-        `cannot store more idempotency keys; ${formatWriteError(replica.status())}`,
+        `cannot store more idempotency keys; ${formatProblem(describeWriteError(replica.status()))}`,
       );
     return undefined;
   }
@@ -94,25 +100,30 @@ export class HistoryHealth {
   }
 
   warnings(): string[] {
+    return this.listProblems().map(formatProblem);
+  }
+
+  listProblems(): Problem[] {
     const { replica } = this.deps;
     const { dropped } = this.archiver;
     const status = replica.status();
-    const warnings = [status, ...replica.peerStatuses()]
-      .filter(({ writeError }) => writeError)
-      .map(formatWriteError);
-    for (const { from, damaged = [] } of [status, ...replica.peerStatuses()])
+    const copies = [status, ...replica.peerStatuses()];
+    const texts = copies.filter(({ writeError }) => writeError).map(describeWriteError);
+    for (const { from, damaged = [] } of copies)
       if (damaged.length > 0)
-        warnings.push(
-          `the history of ${from} has damaged records (${damaged.length}, such as that of ${damaged[0]}); they are repaired if a running master has them: check its disk`,
-        );
+        texts.push({
+          message: `the history of ${from} has damaged records (${damaged.length}, such as that of ${damaged[0]}); they are repaired if a running master has them`,
+          remedy: 'check its disk',
+        });
     const missing = this.missing([status], 'upTo');
     if (missing > 0)
-      warnings.push(
-        `the leading master lacks a part of the history, up to ${missing} tasks; ${this.isBeingFetched('upTo') ? 'it is being fetched' : REMEDY}`,
-      );
+      texts.push({
+        message: `the leading master lacks a part of the history, up to ${missing} tasks`,
+        remedy: this.isBeingFetched('upTo') ? 'wait while it is being fetched' : REMEDY,
+      });
     if (dropped > 0 && status.writeError !== undefined)
-      warnings.push(`as a result, ${dropped} ended tasks have been dropped`);
-    return warnings;
+      texts.push({ message: `as a result, ${dropped} ended tasks have been dropped`, remedy: '' });
+    return texts.map((text) => createMasterWarning('history', text));
   }
 
   getView(): HistoryView {
@@ -149,6 +160,7 @@ export class HistoryHealth {
   }
 }
 
-function formatWriteError({ from, writeError }: ReplicaStatus): string {
-  return `${from} cannot write its history (${writeError}): free space on its disk, or repair it`;
+function describeWriteError({ from, writeError }: ReplicaStatus): ProblemText {
+  const message = `${from} cannot write its history (${writeError})`;
+  return { message, remedy: 'free space on its disk, or repair it' };
 }

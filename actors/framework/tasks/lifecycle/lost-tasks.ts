@@ -6,12 +6,11 @@
  * side again. So a *suspect*, a task with `limits.lossesUntilApart` losses, shares no host with any
  * other task that has had a loss. Further losses then single out the cause.
  */
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { describeRequeueLimit } from '../model/requeues.ts';
 import type { Task } from '../model/task.ts';
-
-const HELD_LISTED_MAX = 10;
 
 export class LostTasks {
   /** The live tasks that have had a loss. */
@@ -45,13 +44,18 @@ export class LostTasks {
   }
 
   /** Every user may see the numbers, names and owners of all tasks, but not their messages. */
-  listWarnings(): string[] {
-    const warnings = [...this.held].slice(0, HELD_LISTED_MAX).map((task) => {
+  listProblems(): Problem[] {
+    return Array.from(this.held, (task) => {
       const number = formatTaskNumber({ taskId: task.id, number: task.order });
-      return `task ${number} (${task.request.name}) of ${task.owner} is held, because ${describeRequeueLimit(task)}: see "mesozoo explain ${number}", and run "mesozoo release ${number}" to try it again`;
+      return {
+        code: 'TASK_HELD',
+        severity: 'degraded',
+        object: `task/${number}`,
+        owner: task.owner,
+        message: `task ${number} (${task.request.name}) of ${task.owner} is held, because ${describeRequeueLimit(task)}`,
+        remedy: `see "mesozoo explain ${number}"; its owner can run "mesozoo release ${number}" to try it again`,
+      };
     });
-    const more = this.held.size - warnings.length;
-    return more > 0 ? [...warnings, `${more} more tasks are held: see "mesozoo ps"`] : warnings;
   }
 
   private getHosts() {

@@ -1,6 +1,7 @@
 /** Counts the waiting and running tasks of each owner, and limits them (decision 150). */
 
 import { type Holder, OwnerCounts, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { Task } from '../model/task.ts';
@@ -42,8 +43,8 @@ export class LiveTaskLimit {
     liveTaskLimit.require(this.counts, holder, getWeight(request?.array));
   }
 
-  listWarnings(): string[] {
-    return liveTaskLimit.listWarnings(this.counts, this.getHolder);
+  listProblems(): Iterable<Problem> {
+    return liveTaskLimit.listProblems('tasks', this.counts, this.getHolder);
   }
 }
 

@@ -16,7 +16,8 @@ import {
   serveHttp,
 } from '#actors/shared/http/server.ts';
 import type { MetricFamily } from '#actors/shared/prometheus.ts';
-import { assessHealth, type Problem } from '#protocol/cluster/health.ts';
+import { assessHealth, type HealthProblem } from '#protocol/cluster/health.ts';
+import { isMuted } from '#protocol/cluster/problems.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { decodeMasterAddress, type MasterAddress } from '../../config/master-info.ts';
@@ -145,7 +146,7 @@ export class MasterHttpServer {
 
   private findProblems(
     hasQuorum: () => boolean,
-    done: (problems: readonly Problem[]) => void,
+    done: (problems: readonly HealthProblem[]) => void,
   ): void {
     const { ports, options, servingLeadership } = this.context;
     const subjects = createSubjects(options.cluster);
@@ -154,9 +155,12 @@ export class MasterHttpServer {
       'health',
     );
     this.coords.query((coords) => {
-      // A standby knows nothing about the agents.
-      const state = servingLeadership()?.clusterState() ?? { agents: [] };
-      done(assessHealth({ coords, hasQuorum: hasQuorum(), state }).problems);
+      // A standby knows only what the coords say.
+      const state = { agents: [], problems: servingLeadership()?.kernel.problems.list() ?? [] };
+      const { problems } = assessHealth({ coords, hasQuorum: hasQuorum(), state });
+      // The response is stable: it is empty for a healthy cluster, and ignores the users' services.
+      const failures = problems.filter((one) => one.severity !== 'warning' && !isMuted(one));
+      done(failures.filter(({ code }) => code !== 'SERVICE_DEGRADED'));
     });
   }
 

@@ -24,8 +24,6 @@ export interface HandlerDeps {
     readonly leader: ClusterState['leader'];
     clusterState(): Omit<ClusterState, 'coords'>;
     metrics(): Metrics;
-    warnings(): readonly string[];
-    listSharingWarnings(): readonly string[];
   };
   /** The bundled task framework. */
   readonly tasks: BundledFramework;
@@ -48,12 +46,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
       listTaskStats(kernel.agents, request, request.taskId && tasks.resolveTaskId(request.taskId)),
     'metrics.get': () => leadership.metrics(),
     'role.shares': (request) => listShares(kernel.allocator, request),
-    'cluster.overview': () =>
-      buildOverview(kernel, agentRows, tasks, [
-        ...leadership.warnings(),
-        ...tasks.listHoldWarnings(),
-        ...leadership.listSharingWarnings(),
-      ]),
+    'cluster.overview': () => buildOverview(kernel, agentRows, tasks),
     'cluster.search': (request) => agentRows.search(request),
     'cluster.frameworks': (request) => listFrameworks(kernel, request),
     'cluster.state': {

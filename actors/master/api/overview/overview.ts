@@ -1,10 +1,11 @@
 /** Builds the reply to `cluster.overview`; see protocol/cluster/overview-api.ts. */
 
 import type { BundledFramework } from '#actors/client/system/bundled-framework.ts';
-import { listAgentProblems } from '#protocol/cluster/health.ts';
+import { listAgentProblems } from '#protocol/cluster/agent-problems.ts';
 import type { Overview } from '#protocol/cluster/overview-api.ts';
 import { toAmounts, toQuantities } from '#protocol/resources/quantities.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
+import { toWarningFields } from '../../problems/warning-fields.ts';
 import { explainAbsentAgents } from '../../scheduling/placement/absent-agents.ts';
 import { type AgentRowCache, buildColumns, countByState, sumResources } from './agent-rows.ts';
 import { buildFrameworkRow } from './framework-rows.ts';
@@ -18,9 +19,8 @@ export function buildOverview(
   kernel: Kernel,
   agents: AgentRowCache,
   tasks: BundledFramework,
-  warnings: readonly string[],
 ): Overview {
-  const { clock, eventBus, frameworks, operators } = kernel;
+  const { clock, eventBus, operators } = kernel;
   const rows = agents.all().filter(({ state }) => state !== 'gone');
   const resources = sumResources(rows);
   const chartedResources = ['cpus', 'mem', 'gpus'].filter((name) =>
@@ -28,7 +28,8 @@ export function buildOverview(
   );
   const first = (wantedState: string) =>
     rows.filter(({ state }) => state === wantedState).slice(0, ALERTS_MAX);
-  const volumeAlerts = kernel.volumeController.listAlerts();
+  const problems = kernel.problems.list();
+  const { warnings, copyWarnings, volumeWarnings, volumeAlerts } = toWarningFields(problems);
   return {
     agents: countByState(rows),
     resources,
@@ -50,19 +51,20 @@ export function buildOverview(
       })),
     unschedulable:
       kernel.leader.isSettled() && rows.some(({ state }) => state === 'active')
-        ? listUnschedulable(kernel, tasks)
+        ? listUnschedulable(kernel, tasks).slice(0, ALERTS_MAX)
         : [],
-    disconnectedFrameworks: [...frameworks.all()]
-      .filter(
-        (framework) =>
-          !framework.isEmpty && !framework.isTornDown && !framework.lifecycle.matches('subscribed'),
-      )
-      .slice(0, ALERTS_MAX)
-      .map((framework) => buildFrameworkRow(kernel, framework)),
-    warnings: [...warnings, ...volumeAlerts.map(({ message }) => message)],
+    disconnectedFrameworks: listDisconnectedFrameworks(kernel).slice(0, ALERTS_MAX),
+    problems,
+    warnings: [...warnings, ...copyWarnings, ...volumeWarnings],
     volumeAlerts,
     minutes: kernel.clusterMetrics.minutes(tasks),
   };
+}
+
+export function listDisconnectedFrameworks(kernel: Kernel): Overview['disconnectedFrameworks'] {
+  return [...kernel.frameworks.all()]
+    .filter((one) => !one.isEmpty && !one.isTornDown && !one.lifecycle.matches('subscribed'))
+    .map((framework) => buildFrameworkRow(kernel, framework));
 }
 
 /**
@@ -70,7 +72,7 @@ export function buildOverview(
  * crash, it looks for another agent than the one that is kept for the restart. A host that is down
  * has its own alert.
  */
-function listUnschedulable(
+export function listUnschedulable(
   { allocator, frameworks, hosts }: Kernel,
   tasks: BundledFramework,
 ): Overview['unschedulable'] {
@@ -83,7 +85,7 @@ function listUnschedulable(
       ({ first, requestClass }) =>
         !explainAbsentAgents(first!.request, absent, () => requestClass.countPossible()),
     );
-  return Array.from(groups.take(ALERTS_MAX), ({ first, size }) => {
+  return Array.from(groups, ({ first, size }) => {
     const { frameworkId, requestId, role, resources } = first!.request;
     const framework = frameworks.get(frameworkId)!;
     const taskId = framework.isBundled ? requestId : undefined;

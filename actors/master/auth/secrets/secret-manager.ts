@@ -13,6 +13,7 @@ import {
   OwnerCounts,
   SharedLimit,
 } from '#actors/shared/auth/shared-limit.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
@@ -138,12 +139,12 @@ export class SecretManager implements SecretStorage {
     return nowMs - this.missing.get(id)! < MISSING_TIMEOUT_MS ? undefined : info;
   }
 
-  listWarnings(): string[] {
+  listProblems(): Iterable<Problem> {
     const { getHolder } = this.deps;
     const { sets, bytes } = this.countNeeded();
     return [
-      ...this.setLimit.listWarnings(sets, getHolder),
-      ...this.byteLimit.listWarnings(bytes, getHolder),
+      ...this.setLimit.listProblems('secret-sets', sets, getHolder),
+      ...this.byteLimit.listProblems('secret-bytes', bytes, getHolder),
     ];
   }
 

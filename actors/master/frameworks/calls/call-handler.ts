@@ -6,6 +6,7 @@ import { SharedLimit } from '#actors/shared/auth/shared-limit.ts';
 import type { Respond } from '#actors/shared/scheduler/handlers.ts';
 import { type AccountId, canRunAs, parseRequestedAccount } from '#protocol/auth/accounts.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -268,11 +269,22 @@ export class CallHandler {
         'TOO_MANY_REQUESTS',
         `a framework may have at most ${limits.requestsPerFramework} pending requests`,
       );
-    const { allocator, frameworks, users } = this.deps;
+    requestLimit.require(
+      this.countRequests(),
+      this.deps.users.getHolder(framework.owner),
+      newRequests,
+    );
+  }
+
+  listProblems(): Iterable<Problem> {
+    return requestLimit.listProblems('requests', this.countRequests(), this.deps.users.getHolder);
+  }
+
+  private countRequests() {
+    const { allocator, frameworks } = this.deps;
     const holdings = () =>
       Array.from(frameworks.all(), ({ owner, requests }) => [owner, requests.size] as const);
-    const usage = { total: allocator.pendingCount, holdings };
-    requestLimit.require(usage, users.getHolder(framework.owner), newRequests);
+    return { total: allocator.pendingCount, holdings };
   }
 
   private pinToVolumes(framework: Framework, requested: ResourcesRequest): ResourcesRequest {

@@ -90,11 +90,12 @@ export class DrillCluster {
     return requireSuccess(`root on ${result.host}: ${script}`, result);
   }
 
-  /** `problems` has the messages of `mesozoo status`, or its error. */
+  /** `problems` has the messages of `mesozoo status` except warnings, or its error. */
   async readStatus(): Promise<Partial<AssessedStatus> & { problems: string[] }> {
     const { out, all } = await this.run('mesozoo status --json');
     const status: Partial<AssessedStatus> = JSON.parse(out || '{}');
-    return { ...status, problems: status.health?.problems.map(({ message }) => message) ?? [all] };
+    const failures = status.health?.problems.filter(({ severity }) => severity !== 'warning');
+    return { ...status, problems: failures?.map(({ message }) => message) ?? [all] };
   }
 
   /** Other hosts may have faults meanwhile. */
