@@ -1,6 +1,7 @@
 /**
  * The port to one master's replica of the task history: completed tasks that were removed from the
- * znode tree (decision 29).
+ * znode tree (decisions 29 and 162). A record is *full* at first. Later it is *compacted*: it loses
+ * the script, the environment and the files.
  */
 import type { NumberRanges } from '#protocol/tasks/in-use.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
@@ -9,7 +10,7 @@ import type { SaveCallback } from './actor.ts';
 /** The part of a task that is retained for its idempotency key after the rest has expired. */
 export interface KeyRecord {
   /**
-   * The epoch of the leadership that wrote the record. Of two records with one id the later wins.
+   * The epoch of the leadership that wrote the record. Of two records of one task the later wins.
    */
   readonly epoch: number;
   /** Increases within the epoch. */
@@ -41,16 +42,20 @@ export interface TaskRecord extends KeyRecord, ListPosition {
   readonly endedAtMs: number;
   /** The task's znodes as JSON. */
   readonly body: string;
+  readonly isCompacted?: true | undefined;
 }
 
 /** The fields by which tasks are filtered, both live and in the history. */
-export type Columns = Omit<TaskRecord, 'epoch' | 'serial' | 'digest' | 'keyUntilMs' | 'body'>;
+export type Columns = Omit<
+  TaskRecord,
+  'epoch' | 'serial' | 'digest' | 'keyUntilMs' | 'body' | 'isCompacted'
+>;
 
 export type HistoryRecord = KeyRecord | TaskRecord;
 
 /**
- * States that a replica has all records of `epoch` up to serial `upTo`. They have all expired after
- * `untilMs`.
+ * States that a replica has all records of `epoch` up to serial `upTo`. Their keys have all
+ * expired after `untilMs`. A store keeps the watermark until then, and while it has one of the records.
  */
 export interface Watermark {
   readonly epoch: number;
@@ -58,7 +63,7 @@ export interface Watermark {
   readonly untilMs: number;
 }
 
-/** An entry of the list `ends` in the body of a task. */
+/** An entry of the list `ends` in the body of a full record. */
 export interface ArchivedEnd extends Pick<TaskRecord, 'id' | 'owner'> {
   readonly number: number;
   readonly term: string;
@@ -78,6 +83,8 @@ export interface HistoryQuery {
   readonly sinceMs?: number | undefined;
   /** A hint: tasks that were submitted later may be left out. */
   readonly untilMs?: number | undefined;
+  /** Leaves out the compacted records. */
+  readonly onlyFull?: boolean | undefined;
   readonly order: 'id' | 'oldest' | 'newest';
   readonly after?: ListPosition | undefined;
   /** The last task to examine, as `seek` returned it for the same query. */
@@ -87,8 +94,8 @@ export interface HistoryQuery {
 
 /**
  * Adds the records, then applies retention: tasks that ended before `oldestMs`, and the oldest
- * beyond `bytesMax`, are reduced to their key records. Key records and watermarks are deleted only
- * when they have expired at `nowMs`.
+ * beyond `bytesMax`, are reduced to their key records. Key records are deleted only when they have
+ * expired at `nowMs`. history/record-rules.ts has the order.
  */
 export interface HistoryChange {
   readonly records: readonly HistoryRecord[];
@@ -96,20 +103,33 @@ export interface HistoryChange {
   readonly inUse?: NumberRanges | undefined;
   readonly nowMs: number;
   readonly oldestMs: number;
+  /** Tasks that ended before it are compacted. Once it was given, release 1.3 cannot read the store. */
+  readonly compactBeforeMs?: number | undefined;
+  /** These tasks are neither compacted nor deleted for their age, and are the last to be evicted. */
+  readonly inUse?: NumberRanges | undefined;
+  /** The ids of records to delete if they are still damaged. */
+  readonly discarded?: readonly string[] | undefined;
   readonly bytesMax: number;
 }
 
 export interface HistorySummary {
   readonly watermarks: readonly Watermark[];
   readonly tasks: number;
-  /** The sum of `estimateRecordBytes` over the tasks. */
+  /** A part of `tasks`. */
+  readonly compactedTasks: number;
+  /** The size that `bytesMax` limits. */
   readonly bytes: number;
+  /** The last write has left some pruning to the next, to keep its transaction short. */
+  readonly hasBacklog?: true | undefined;
 }
 
 /** Reads are synchronous. All except `summary` and `listDamaged` throw MesozooError NO_HISTORY if the disk fails. */
 export interface HistoryStore {
   summary(): HistorySummary;
-  /** Also throws NO_HISTORY if the record is damaged. */
+  /**
+   * Returns the latest task with this id, or the one that a qualified id names; `listDamaged` and
+   * `after` may return those. Also throws NO_HISTORY if the record is damaged.
+   */
   get(id: string): HistoryRecord | undefined;
   /** Returns the ids of records that are known to be damaged. Writing a record repairs it. */
   listDamaged(): readonly string[];
@@ -120,7 +140,7 @@ export interface HistoryStore {
    */
   seek(query: HistoryQuery, count: number): ListPosition | undefined;
   /**
-   * Pages through all tasks, descending by array, number and position, so that array elements come
+   * Pages through the full records, descending by array, number and position, so that array elements come
    * before any array.
    */
   columns(after: Columns | undefined, limit: number): readonly Columns[];
@@ -144,6 +164,29 @@ export function estimateRecordBytes(record: HistoryRecord): number {
   return RECORD_OVERHEAD_BYTES + ('body' in record ? Buffer.byteLength(record.body) : 0);
 }
 
+export function isCompacted(record: HistoryRecord): record is TaskRecord & { isCompacted: true } {
+  return 'body' in record && record.isCompacted === true;
+}
+
+/** A peer's compacted record also proves that the upgrade is finalized. */
+export function enablesCompaction({ compactBeforeMs, records }: HistoryChange): boolean {
+  return compactBeforeMs !== undefined || records.some(isCompacted);
+}
+
+/**
+ * Ids derive from idempotency keys, so a key that is reused after its expiry gives two tasks one id.
+ * A *qualified id* includes the number, and is itself a valid id: `key-…-000000002a_7` for `key-…_7`.
+ */
+export function qualifyId({ id, number }: Pick<ListPosition, 'id' | 'number'>): string {
+  return String(id).replace(/(_\d+)?$/, `-${Number(number).toString(16).padStart(10, '0')}$1`);
+}
+
+/** An id that is generated from a name has this form too, so look up an id as it is first. */
+export function parseQualifiedId(text: string): Pick<ListPosition, 'id' | 'number'> | undefined {
+  const [, id, digits, index = ''] = /^(.+)-([0-9a-f]{10})(_\d+)?$/.exec(text) ?? [];
+  return digits ? { id: id + index, number: Number.parseInt(digits, 16) } : undefined;
+}
+
 export function isLater(a: KeyRecord, b: KeyRecord): boolean {
   return (a.epoch - b.epoch || a.serial - b.serial) > 0;
 }
@@ -151,7 +194,7 @@ export function isLater(a: KeyRecord, b: KeyRecord): boolean {
 export const comparisons: Readonly<
   Record<HistoryQuery['order'], (a: ListPosition, b: ListPosition) => number>
 > = {
-  id: (a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0),
+  id: (a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : b.number - a.number),
   oldest: (a, b) => a.number - b.number || a.position - b.position,
   newest: (a, b) => b.number - a.number || b.position - a.position,
 };

@@ -23,7 +23,9 @@ interface Gate {
  * What the previous release would misread, so that it must not be written before the upgrade is
  * finalized. A row is deleted when support for that release ends.
  */
-const features = {} as const satisfies Record<string, Gate>;
+const features = {
+  compactedHistory: { since: '1.4', name: 'compaction of the history' },
+} as const satisfies Record<string, Gate>;
 export type Feature = keyof typeof features;
 
 export function isFeatureEnabled(feature: Feature, clusterVersion: string): boolean {

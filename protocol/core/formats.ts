@@ -18,7 +18,7 @@ export const formatVersions = {
   /** The masters' records under `/mesozoo`. That znode's data is the cluster version. */
   systemZnodes: 3,
   /** The SQLite schema of the task history. */
-  history: 1,
+  history: 2,
   /** An agent's identity file, which also stands for its checkpoint and its wrappers' records. */
   agentFiles: 2,
   backup: 1,
@@ -37,6 +37,8 @@ export type FormatName = keyof typeof formatVersions;
 export const previousFormatVersions = {
   /** An agent that release 1.2 or older created keeps this number until it stores a cluster version. */
   agentFiles: 1,
+  /** Without compacted records. A file keeps this number until the upgrade is finalized. */
+  history: 1,
   /**
    * Without a ballot, as written before the cluster version 1.2. No upgrade rewrites a log or a
    * snapshot, so a cluster with few writes still has them.

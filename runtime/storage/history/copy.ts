@@ -20,13 +20,15 @@ export function copyNewestHistory(files: readonly string[], target: string): boo
       database.close();
     }
   };
-  // The replica of a master that no longer runs keeps its expired watermarks.
+  // The replica of a master that no longer runs keeps its expired watermarks. So those only
+  // decide a tie, against a new master that is still fetching the older tasks.
   const total = 'SELECT total(upTo) AS count FROM marks WHERE untilMs > ?';
-  const countRecords = (file: string) => Number(query(file, total, Date.now())?.[0]?.count ?? 0);
+  const countRecords = (file: string, afterMs: number) =>
+    Number(query(file, total, afterMs)?.[0]?.count ?? 0);
   const hasTables = (file: string) => query(file, 'PRAGMA user_version')?.[0]?.user_version;
   return files
     .filter(hasTables)
-    .map((file) => ({ file, count: countRecords(file) }))
-    .sort((one, other) => other.count - one.count)
+    .map((file) => ({ file, recent: countRecords(file, Date.now()), all: countRecords(file, 0) }))
+    .sort((one, other) => other.recent - one.recent || other.all - one.all)
     .some(({ file }) => query(file, 'VACUUM INTO ?', target) !== undefined);
 }

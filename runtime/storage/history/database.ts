@@ -1,112 +1,63 @@
-/**
- * The task history as SQLite tables, over one synchronous connection. `tasks` has the records of
- * ended tasks. A record that is pruned before its `keyUntilMs` leaves a row without a body in
- * `keys`, so that a repeated submission is still recognized. `marks` has the watermarks: for each
- * leader's epoch, the serial number up to which this replica is complete.
- */
+/** The task history as SQLite tables (schema.ts), over one synchronous connection. */
 
-import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite';
+import { statfsSync } from 'node:fs';
+import {
+  applyChange,
+  PRUNED_PER_WRITE,
+  type TableName,
+} from '#actors/framework/tasks/history/record-rules.ts';
 import {
   type ArchivedEnd,
   type Columns,
+  enablesCompaction,
   type HistoryChange,
   type HistoryQuery,
   type HistoryRecord,
   type HistorySummary,
-  isLater,
-  type KeyRecord,
   type ListPosition,
-  RECORD_OVERHEAD_BYTES,
-  type TaskRecord,
+  qualifyId,
   type Watermark,
 } from '#actors/ports/history-store.ts';
 import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
-import {
-  CHECKSUM_SCHEMA,
-  computeChecksum,
-  DamagedRecordError,
-  INVALID_CHECKSUM,
-} from './checksums.ts';
+import { includesNumber } from '#protocol/tasks/in-use.ts';
+import { CHECKSUM_SCHEMA, DamagedRecordError } from './checksums.ts';
+import { Connection } from './connection.ts';
 import { ENDS_SCHEMA } from './ends.ts';
+import { listMatches, seek } from './lists.ts';
+import { COMPACTED_SCHEMA, SCHEMA } from './schema.ts';
+import { buildSpans, hasSpans } from './spans.ts';
+import { type ScrubStep, SqliteTables } from './tables.ts';
 
 export const HISTORY_FILE = 'history.sqlite';
 
-const KEY = ['id', 'epoch', 'serial', 'state', 'digest', 'keyUntilMs'] as const;
-const TASK = [
-  ...KEY,
-  ...([
-    'number',
-    'position',
-    'array',
-    'name',
-    'queue',
-    'owner',
-    'agentId',
-    'endedAtMs',
-    'body',
-  ] as const),
-];
-const ADD_KEY = `INSERT INTO keys VALUES (${KEY.map(() => '?')})`;
-const ADD_TASK = `INSERT INTO tasks VALUES (${TASK.map(() => '?')})`;
-const rowBytesSql = (row: string) => `(octet_length(${row}.body) + ${RECORD_OVERHEAD_BYTES})`;
-
-/**
- * Both list indexes cover these filter columns, so a list scans at most one index and never reads a
- * task's row.
- */
-const FILTERED = 'state, endedAtMs, name, queue, owner, agentId';
-const INDEXES = Object.entries({
-  tasks_by_id: `array, id, number, position, ${FILTERED}`,
-  tasks_by_number: `array, number, position, id, ${FILTERED}`,
-  tasks_by_serial: 'epoch, serial',
-  tasks_by_end: 'endedAtMs',
-});
-const SCHEMA = `
-  BEGIN;
-  CREATE TABLE tasks (${TASK}, UNIQUE (id));
-  ${INDEXES.map(([name, columns]) => `CREATE INDEX ${name} ON tasks (${columns});`).join('\n')}
-  CREATE TABLE keys (${KEY}, PRIMARY KEY (id)) WITHOUT ROWID;
-  CREATE INDEX keys_by_serial ON keys (epoch, serial);
-  CREATE INDEX keys_by_time ON keys (keyUntilMs);
-  CREATE TABLE marks (epoch PRIMARY KEY, upTo, untilMs);
-  CREATE TABLE totals AS SELECT 0 AS tasks, 0 AS bytes;
-  CREATE TRIGGER added AFTER INSERT ON tasks
-    BEGIN UPDATE totals SET tasks = tasks + 1, bytes = bytes + ${rowBytesSql('new')}; END;
-  CREATE TRIGGER removed AFTER DELETE ON tasks
-    BEGIN UPDATE totals SET tasks = tasks - 1, bytes = bytes - ${rowBytesSql('old')}; END;
-  PRAGMA user_version = ${formatVersions.history};
-  COMMIT;`;
-
-/** Whether every index has an entry that equals the task's row. */
-const IS_INDEXED = `SELECT ${INDEXES.map(([name, columns]) => {
-  const equal = ['rowid', ...columns.split(', ')].map((one) => `entry.${one} IS row.${one}`);
-  return `EXISTS (SELECT 1 FROM tasks entry INDEXED BY ${name} WHERE ${equal.join(' AND ')})`;
-}).join(' AND ')} AS isIndexed FROM tasks row WHERE id = ?`;
-const SCRUBBED_PER_STEP = 100;
-
-const ORDERS = { id: 'id', oldest: 'number, position', newest: 'number DESC, position DESC' };
-
-/** A term of a WHERE clause. It is left out if its first value is undefined. */
-type Condition = readonly [sql: string, ...values: (SQLInputValue | undefined)[]];
+const TASK_TABLES = ['tasks', 'compacted'] as const;
+/** A new master can fetch a record only while its epoch has a watermark. */
+const UNUSED_MARKS = `marks WHERE untilMs < ? AND ${TASK_TABLES.map(
+  (table) => `NOT EXISTS (SELECT 1 FROM ${table} WHERE epoch = marks.epoch)`,
+).join(' AND ')}`;
 
 /** All methods throw the errors of `node:sqlite`. */
 export class HistoryDatabase {
-  private readonly database: DatabaseSync;
-  private readonly statements = new Map<string, StatementSync>();
+  private readonly connection: Connection;
+  private readonly tables: SqliteTables;
+  private hasBacklog = false;
 
   /** Creates the file if it does not exist. Throws UNSUPPORTED_FORMAT. */
   constructor(file: string) {
-    this.database = new DatabaseSync(file, { timeout: 200 });
+    const connection = new Connection(file, { timeout: 200 });
+    this.connection = connection;
+    this.tables = new SqliteTables(connection);
     try {
       // The format is 0 in a new file, until `SCHEMA` has set it.
-      const format = this.sql('PRAGMA user_version').get()!.user_version;
-      if (format !== 0) assertFormat('history', format, file);
-      this.database.exec(`
+      const format = connection.readNumber('PRAGMA user_version');
+      if (format === 0) connection.exec('PRAGMA auto_vacuum = FULL');
+      else assertFormat('history', format, file);
+      connection.exec(`
         PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA temp_store = MEMORY;
         PRAGMA journal_size_limit = ${16 * 1024 * 1024};`);
-      if (format === 0) this.database.exec(SCHEMA);
-      this.database.exec(CHECKSUM_SCHEMA);
-      this.database.exec(ENDS_SCHEMA);
+      if (format === 0) connection.exec(SCHEMA);
+      for (const schema of [CHECKSUM_SCHEMA, ENDS_SCHEMA, COMPACTED_SCHEMA])
+        connection.exec(schema);
     } catch (error) {
       this.close();
       throw error;
@@ -114,57 +65,39 @@ export class HistoryDatabase {
   }
 
   summary(): HistorySummary {
-    const [totals] = this.rows<HistorySummary>('SELECT * FROM totals');
-    return { ...totals!, watermarks: this.rows<Watermark>('SELECT * FROM marks') };
+    const [totals] = this.connection.rows<HistorySummary>(
+      'SELECT tasks + compactedTasks AS tasks, compactedTasks FROM totals, compacted_totals',
+    );
+    return {
+      ...totals!,
+      bytes: this.tables.measure().bytes,
+      watermarks: this.connection.rows<Watermark>('SELECT * FROM marks'),
+      hasBacklog: this.hasBacklog || undefined,
+    };
   }
 
   /** Throws DamagedRecordError. */
   get(id: string): HistoryRecord | undefined {
-    const stored = this.read(id);
-    if (stored?.isDamaged) throw new DamagedRecordError(id);
+    const stored = this.connection.transact(() => this.tables.read(id));
+    if (stored?.isDamaged) throw new DamagedRecordError(stored.id);
     return stored?.record;
   }
 
-  /** Verifies the next records after the id `after`. `last` is undefined if there are none. */
-  scrub(after: string): { last: string | undefined; damaged: string[]; hasDamagedIndex: boolean } {
-    const page = 'SELECT id FROM checksums WHERE id > ? ORDER BY id LIMIT ?';
-    // One snapshot, so that the writer removes no record between the queries.
-    this.database.exec('BEGIN');
-    try {
-      const ids = this.rows<KeyRecord>(page, after, SCRUBBED_PER_STEP).map(({ id }) => id);
-      const found = ids.map((id) => ({ id, stored: this.read(id) }));
-      return {
-        last: ids.at(-1),
-        damaged: found.filter(({ stored }) => stored?.isDamaged).map(({ id }) => id),
-        hasDamagedIndex: found.some(({ id, stored }) => !stored || !this.isIndexed(id)),
-      };
-    } finally {
-      if (this.database.isTransaction) this.database.exec('ROLLBACK');
-    }
+  /** Verifies the next records after a cursor, which is empty at first. */
+  scrub(after: string): ScrubStep {
+    return this.connection.transact(() => this.tables.scrub(after));
   }
 
   list(query: HistoryQuery): readonly ListPosition[] {
-    const { numbers, idPrefix, states } = query;
-    const inList = 'IN (SELECT value FROM json_each(?))';
-    // "+" keeps SQLite from using a condition for the range of the index, which `listRange` decides.
-    return this.select(query, query.limit, 0, [
-      [`state ${inList}`, states && JSON.stringify(states)],
-      [`${isByNumbers(query) ? '' : '+'}number ${inList}`, numbers && JSON.stringify(numbers)],
-      ['name GLOB ?', query.name?.replaceAll('[', '[[]')],
-      ['queue = ?', query.queue],
-      ['owner = ?', query.owner],
-      ['agentId = ?', query.agentId],
-      ['endedAtMs >= ?', query.sinceMs],
-      ['+id BETWEEN ? AND ?', idPrefix, `${idPrefix}~`],
-    ]);
+    return this.connection.transact(() => listMatches(this.connection, query));
   }
 
   seek(query: HistoryQuery, count: number): ListPosition | undefined {
-    return isByNumbers(query) ? undefined : this.select(query, 1, count - 1, [])[0];
+    return seek(this.connection, query, count);
   }
 
   columns(after: Columns | undefined, limit: number): readonly Columns[] {
-    const page = this.sql(
+    const page = this.connection.sql(
       `SELECT id, number, position, name, endedAtMs, json_array(array, queue, owner, state, agentId)
        FROM tasks INDEXED BY tasks_by_number WHERE (array, number, position) < (?, ?, ?)
        ORDER BY array DESC, number DESC, position DESC LIMIT ?`,
@@ -194,174 +127,109 @@ export class HistoryDatabase {
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {
-    const selectFrom = (table: string) =>
-      `SELECT id, serial FROM ${table} WHERE epoch = ? AND serial > ?`;
-    const both = `${selectFrom('tasks')} UNION ALL ${selectFrom('keys')} ORDER BY serial LIMIT ?`;
-    return this.rows<KeyRecord>(both, epoch, serial, epoch, serial, limit).map(({ id }) => id);
+    const selectFrom = (table: string, number = 'NULL') =>
+      `SELECT id, serial, ${number} AS number FROM ${table} WHERE epoch = ?1 AND serial > ?2`;
+    const all = [selectFrom('tasks'), selectFrom('keys'), selectFrom('compacted', 'number')];
+    return this.connection
+      .rows<ListPosition>(
+        `${all.join(' UNION ALL ')} ORDER BY serial LIMIT ?3`,
+        epoch,
+        serial,
+        limit,
+      )
+      .map((row) => (row.number === null ? row.id : qualifyId(row)));
   }
 
   listEnds(after: number, upTo: number): readonly ArchivedEnd[] {
-    return this.rows('SELECT * FROM ends WHERE number > ? AND number <= ?', after, upTo);
+    return this.connection.rows('SELECT * FROM ends WHERE number > ? AND number <= ?', after, upTo);
   }
 
   findNextEnd(owner: string, after: number): number | undefined {
     const next = 'SELECT number FROM ends WHERE owner = ? AND number > ? ORDER BY number LIMIT 1';
-    return this.rows<ArchivedEnd>(next, owner, after)[0]?.number;
+    return this.connection.rows<ArchivedEnd>(next, owner, after)[0]?.number;
   }
 
   write(change: HistoryChange, rebuildsIndexes = false): void {
-    const { records, watermark } = change;
-    this.database.exec('BEGIN IMMEDIATE');
     try {
-      if (rebuildsIndexes) this.database.exec('REINDEX tasks');
-      for (const record of records) this.add(record);
-      if (watermark !== undefined)
-        this.sql(
-          `INSERT INTO marks VALUES (?, ?, ?) ON CONFLICT DO UPDATE
-           SET upTo = excluded.upTo, untilMs = excluded.untilMs WHERE excluded.upTo > upTo`,
-        ).run(watermark.epoch, watermark.upTo, watermark.untilMs);
-      this.prune(change);
-      this.database.exec('COMMIT');
-    } catch (error) {
-      if (this.database.isTransaction) this.database.exec('ROLLBACK');
-      throw error;
+      this.connection.transact(() => this.apply(change, rebuildsIndexes), 'IMMEDIATE');
+    } finally {
+      this.tables.blocks.reset();
     }
+    if (change.records.length === 0 && !this.hasBacklog) this.shrink();
   }
 
-  /** Returns whether `write` would prune anything. */
-  hasExpired({ nowMs, oldestMs, bytesMax }: HistoryChange): boolean {
-    const { isAny } = this.sql(
-      `SELECT EXISTS (SELECT 1 FROM tasks WHERE endedAtMs < ?) OR (SELECT bytes FROM totals) > ?
-         OR EXISTS (SELECT 1 FROM keys WHERE keyUntilMs < ?)
-         OR EXISTS (SELECT 1 FROM marks WHERE untilMs < ?) AS isAny`,
-    ).get(oldestMs, bytesMax, nowMs, nowMs)!;
-    return isAny === 1;
+  /** Returns false if a write without records would certainly change nothing. */
+  hasExpired(change: HistoryChange): boolean {
+    const { connection, tables } = this;
+    const { nowMs, oldestMs, compactBeforeMs = oldestMs, bytesMax, inUse = [] } = change;
+    const hasOld = (table: TableName, beforeMs: number) => {
+      let skipped = 0;
+      for (const { number } of tables.listOldest(table, beforeMs))
+        if (!includesNumber(inUse, number) || ++skipped > PRUNED_PER_WRITE) return true;
+      return false;
+    };
+    return (
+      !hasSpans(connection) ||
+      this.needsVacuum() ||
+      tables.measure().bytes > bytesMax ||
+      hasOld('tasks', Math.max(oldestMs, compactBeforeMs)) ||
+      hasOld('compacted', oldestMs) ||
+      connection.readNumber('SELECT 1 FROM keys WHERE keyUntilMs < ?', nowMs) === 1 ||
+      connection.readNumber(`SELECT 1 FROM ${UNUSED_MARKS}`, nowMs) === 1
+    );
   }
 
   close(): void {
-    this.database.close();
+    this.connection.close();
   }
 
-  private select(
-    query: HistoryQuery,
-    limit: number,
-    offset: number,
-    filters: readonly Condition[],
-  ): ListPosition[] {
-    const { order } = query;
-    const conditions = [...listRange(query), ...filters].filter(([, value]) => value !== undefined);
-    const index = order === 'id' && !isByNumbers(query) ? 'tasks_by_id' : 'tasks_by_number';
-    return this.rows<ListPosition>(
-      `SELECT id, number, position FROM tasks INDEXED BY ${index}
-       WHERE ${conditions.map(([condition]) => condition).join(' AND ')}
-       ORDER BY ${ORDERS[order]} LIMIT ? OFFSET ?`,
-      ...conditions.flatMap(([, ...values]) => values as SQLInputValue[]),
-      limit,
-      offset,
-    );
+  private apply(change: HistoryChange, rebuildsIndexes: boolean): void {
+    const { connection, tables } = this;
+    const { watermark, nowMs } = change;
+    if (rebuildsIndexes) connection.exec('REINDEX tasks; REINDEX compacted');
+    if (rebuildsIndexes || !hasSpans(connection))
+      for (const table of TASK_TABLES) buildSpans(connection, table);
+    // From this commit on, release 1.3 refuses the file. It would not see the compacted records.
+    if (!tables.compacts && enablesCompaction(change))
+      connection.exec(`PRAGMA user_version = ${formatVersions.history}`);
+    this.hasBacklog = applyChange(tables, change);
+    tables.blocks.flush();
+    if (watermark !== undefined)
+      connection
+        .sql(
+          `INSERT INTO marks VALUES (?, ?, ?) ON CONFLICT DO UPDATE
+           SET upTo = excluded.upTo, untilMs = excluded.untilMs WHERE excluded.upTo > upTo`,
+        )
+        .run(watermark.epoch, watermark.upTo, watermark.untilMs);
+    connection.sql('DELETE FROM keys WHERE keyUntilMs < ?').run(nowMs);
+    connection.sql(`DELETE FROM ${UNUSED_MARKS}`).run(nowMs);
   }
 
   /**
-   * Reads tasks before keys, because another connection may turn a task into a key between the two
-   * queries.
+   * Returns unused space to the file system. A file that release 1.3 has created must be rewritten
+   * once for that, which is atomic and does not block readers. Afterwards each commit shrinks it.
    */
-  private read(id: string): { record: HistoryRecord; isDamaged: boolean } | undefined {
-    const select = (table: string) =>
-      this.sql(
-        `SELECT ${table}.*, crc FROM ${table} LEFT JOIN checksums USING (id) WHERE ${table}.id = ?`,
-      ).get(id);
-    const row = select('tasks') ?? select('keys');
-    if (row === undefined) return undefined;
-    const { crc, ...record } = row as unknown as HistoryRecord & { crc: number | null };
-    // A record that release 1.0 has written has no checksum.
-    return { record, isDamaged: crc !== null && crc !== computeChecksum(toValues(record)) };
-  }
-
-  private isIndexed(id: string): boolean {
-    return this.sql(IS_INDEXED).get(id)?.isIndexed !== 0;
-  }
-
-  /** Any record replaces a damaged one, whose own epoch cannot be trusted. */
-  private add(record: HistoryRecord): void {
-    const existing = this.read(record.id);
-    if (existing !== undefined) {
-      if (!existing.isDamaged && !isLater(record, existing.record)) return;
-      this.remove(existing);
+  private shrink(): void {
+    const { connection } = this;
+    try {
+      if (this.needsVacuum())
+        connection.exec('PRAGMA auto_vacuum = FULL; PRAGMA temp_store = FILE; VACUUM');
+      connection.exec('PRAGMA wal_checkpoint(TRUNCATE)');
+    } catch (error) {
+      // The temporary directory may be full. The change is committed, and free pages are reused.
+      if (toDatabaseFailure(error).kind === 'damaged') throw error;
+    } finally {
+      connection.exec('PRAGMA temp_store = MEMORY');
     }
-    this.insert(record, false);
   }
 
-  private insert(record: HistoryRecord, isDamaged: boolean): void {
-    const values = toValues(record);
-    this.sql('body' in record ? ADD_TASK : ADD_KEY).run(...values);
-    const crc = isDamaged ? INVALID_CHECKSUM : computeChecksum(values);
-    this.sql('INSERT OR REPLACE INTO checksums VALUES (?, ?)').run(record.id, crc);
+  private needsVacuum(): boolean {
+    const read = (name: string) => this.connection.readNumber(`PRAGMA ${name}`);
+    if (!this.tables.compacts || read('freelist_count') < read('page_count') / 4) return false;
+    // VACUUM makes two copies, which must not fill a disk that a coord may share.
+    const { bavail, bsize } = statfsSync(this.connection.location()!);
+    return bavail * bsize > 4 * this.tables.measure().bytes;
   }
-
-  private remove({ record, isDamaged }: { record: HistoryRecord; isDamaged: boolean }): void {
-    // SQLite takes the whole file for corrupt if it cannot find a deleted row in an index.
-    if (isDamaged && !this.isIndexed(record.id)) this.database.exec('REINDEX tasks');
-    this.sql(`DELETE FROM ${'body' in record ? 'tasks' : 'keys'} WHERE id = ?`).run(record.id);
-  }
-
-  private prune({ nowMs, oldestMs, bytesMax }: HistoryChange): void {
-    const oldest = this.sql(
-      'SELECT rowid, id, endedAtMs, (SELECT bytes FROM totals) AS bytes FROM tasks ORDER BY endedAtMs LIMIT 1',
-    );
-    for (let row = oldest.get(); row !== undefined; row = oldest.get()) {
-      const { endedAtMs, bytes } = row as Record<'endedAtMs' | 'bytes', number>;
-      if (endedAtMs >= oldestMs && bytes <= bytesMax) break;
-      // This finds nothing if the id in the row, or the index of ids, is damaged. So we delete by
-      // rowid below.
-      const stored = this.read(row.id as string);
-      if (stored?.isDamaged) this.remove(stored);
-      this.sql('DELETE FROM tasks WHERE rowid = ?').run(row.rowid!);
-      if (stored === undefined || stored.record.keyUntilMs < nowMs) continue;
-      const { body: _, ...key } = stored.record as TaskRecord;
-      this.insert(key, stored.isDamaged);
-    }
-    this.sql('DELETE FROM keys WHERE keyUntilMs < ?').run(nowMs);
-    this.sql('DELETE FROM marks WHERE untilMs < ?').run(nowMs);
-  }
-
-  private rows<Row>(text: string, ...values: SQLInputValue[]): Row[] {
-    return this.sql(text)
-      .all(...values)
-      .map((row) => ({ ...row }) as Row);
-  }
-
-  private sql(text: string): StatementSync {
-    if (!this.statements.has(text)) this.statements.set(text, this.database.prepare(text));
-    return this.statements.get(text)!;
-  }
-}
-
-function toValues(record: HistoryRecord): SQLInputValue[] {
-  return 'body' in record ? TASK.map((name) => record[name]) : KEY.map((name) => record[name]);
-}
-
-/** Whether each of the query's numbers is one task, which the index finds directly. */
-function isByNumbers({ numbers, array }: HistoryQuery): boolean {
-  return numbers !== undefined && !array;
-}
-
-/** Returns the part of the index that a query examines: at most one bound on each side. */
-function listRange({ order, array = '', after, until, idPrefix }: HistoryQuery): Condition[] {
-  if (order !== 'id') {
-    const [from, to] = order === 'oldest' ? ['>', '<='] : ['<', '>='];
-    return [
-      ['array = ?', array],
-      [`(number, position) ${from} (?, ?)`, after?.number, after?.position],
-      [`(number, position) ${to} (?, ?)`, until?.number, until?.position],
-    ];
-  }
-  const isInPrefix = after !== undefined && after.id >= (idPrefix ?? '');
-  return [
-    ['array = ?', array],
-    isInPrefix ? ['id > ?', after.id] : ['id >= ?', idPrefix],
-    // "~" sorts after every character of an id.
-    ['id <= ?', until?.id ?? (idPrefix ? `${idPrefix}~` : undefined)],
-  ];
 }
 
 export interface DatabaseFailure {

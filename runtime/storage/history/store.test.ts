@@ -11,6 +11,7 @@ import {
   type HistoryChange,
   type HistoryQuery,
   type HistoryStore,
+  qualifyId,
   type TaskRecord,
 } from '#actors/ports/history-store.ts';
 import { copyNewestHistory } from './copy.ts';
@@ -78,47 +79,60 @@ describe.each([
     expect(store.listEnds(0, 9)).toMatchObject([{ id: 'b' }]);
   });
 
-  test('lists by each filter and in each order', async () => {
-    const store = open();
-    const odd = task('a', 2, { state: 'TASK_FAILED', queue: '7', owner: 'bo', agentId: 'a2' });
-    const elements = [10, 9].map((position) => task(`c_${position}`, 1, { array: 'c', position }));
-    await write(store, { records: [task('c', 1), odd, task('bz', 3), ...elements] });
-    const rows: [Partial<HistoryQuery>, string][] = [
-      [{}, 'a bz c'],
-      [{ order: 'oldest', limit: 2 }, 'c a'],
-      [{ order: 'newest' }, 'bz a c'],
-      [{ after: odd }, 'bz c'],
-      [{ after: odd, order: 'oldest' }, 'bz'],
-      [{ after: odd, order: 'newest' }, 'c'],
-      [{ array: 'c', order: 'oldest' }, 'c_9 c_10'],
-      [{ array: 'c', order: 'oldest', after: elements[1] }, 'c_10'],
-      [{ states: ['TASK_FAILED', 'TASK_LOST'] }, 'a'],
-      [{ states: [] }, ''],
-      [{ name: 'j*-?' }, 'a c'],
-      [{ name: 'job-[ac]' }, ''],
-      [{ queue: '7' }, 'a'],
-      [{ owner: 'bo' }, 'a'],
-      [{ agentId: 'a2' }, 'a'],
-      [{ numbers: [1, 3, 4] }, 'bz c'],
-      [{ idPrefix: 'b' }, 'bz'],
-      [{ sinceMs: 20 }, 'a bz'],
-    ];
-    for (const [query, ids] of rows) {
-      const found = store.list({ order: 'id', limit: 9, ...query });
-      expect(found.map(({ id }) => id).join(' '), JSON.stringify(query)).toBe(ids);
-      const whole: HistoryQuery = { order: 'id', limit: 9, ...query };
-      const inSteps: unknown[] = [];
-      let { after } = whole;
-      do {
-        const until = store.seek({ ...whole, after }, 1);
-        const step = store.list({ ...whole, after, until });
-        if (query.numbers === undefined) expect(step.length).toBeLessThanOrEqual(1);
-        inSteps.push(...step);
-        after = until;
-      } while (after !== undefined);
-      expect(inSteps.slice(0, whole.limit), JSON.stringify(query)).toEqual(found);
-    }
-  });
+  test.each([undefined, 15, 99])(
+    'lists by each filter and in each order, compacted before %s',
+    async (compactBeforeMs) => {
+      const store = open();
+      const odd = task('a', 2, { state: 'TASK_FAILED', queue: '7', owner: 'bo', agentId: 'a2' });
+      const elements = [10, 9].map((position) =>
+        task(`c_${position}`, 1, { array: 'c', position }),
+      );
+      await write(store, {
+        records: [task('c', 1), odd, task('bz', 3), ...elements],
+        compactBeforeMs,
+      });
+      const rows: [Partial<HistoryQuery>, string][] = [
+        [{}, 'a bz c'],
+        [{ order: 'oldest', limit: 2 }, 'c a'],
+        [{ order: 'newest' }, 'bz a c'],
+        [{ after: odd }, 'bz c'],
+        [{ after: odd, order: 'oldest' }, 'bz'],
+        [{ after: odd, order: 'newest' }, 'c'],
+        [{ array: 'c', order: 'oldest' }, 'c_9 c_10'],
+        [{ array: 'c', order: 'oldest', after: elements[1] }, 'c_10'],
+        [{ states: ['TASK_FAILED', 'TASK_LOST'] }, 'a'],
+        [{ states: [] }, ''],
+        [{ name: 'j*-?' }, 'a c'],
+        [{ name: 'job-[ac]' }, ''],
+        [{ queue: '7' }, 'a'],
+        [{ owner: 'bo' }, 'a'],
+        [{ agentId: 'a2' }, 'a'],
+        [{ numbers: [1, 3, 4] }, 'bz c'],
+        [{ idPrefix: 'b' }, 'bz'],
+        [{ sinceMs: 20 }, 'a bz'],
+        [{ sinceMs: 20, order: 'newest' }, 'bz a'],
+        [{ sinceMs: 10, order: 'oldest', owners: ['ann'] }, 'c bz'],
+        [{ owners: ['bo', 'cy'] }, 'a'],
+        [{ name: 'job-a', order: 'newest' }, 'a'],
+        [{ idPrefix: 'b', order: 'newest' }, 'bz'],
+      ];
+      for (const [query, ids] of rows) {
+        const found = store.list({ order: 'id', limit: 9, ...query });
+        expect(found.map(({ id }) => id).join(' '), JSON.stringify(query)).toBe(ids);
+        const whole: HistoryQuery = { order: 'id', limit: 9, ...query };
+        const inSteps: unknown[] = [];
+        let { after } = whole;
+        do {
+          const until = store.seek({ ...whole, after }, 1);
+          const step = store.list({ ...whole, after, until });
+          if (query.numbers === undefined) expect(step.length).toBeLessThanOrEqual(2);
+          inSteps.push(...step);
+          after = until;
+        } while (after !== undefined);
+        expect(inSteps.slice(0, whole.limit), JSON.stringify(query)).toEqual(found);
+      }
+    },
+  );
 
   test('returns the columns of all tasks in pages, elements before arrays', async () => {
     const store = open();
@@ -150,8 +164,65 @@ describe.each([
     expect(store.summary()).toEqual({
       watermarks: [watermark],
       tasks: 1,
+      compactedTasks: 0,
       bytes: estimateRecordBytes(later),
     });
+  });
+
+  test('compacts old tasks, but neither compacts nor deletes those in use', async () => {
+    const store = open();
+    const request = { name: 'n', env: { A: 'b' } };
+    const body = JSON.stringify({ exitCode: 3, task: { request, payload: { sealed: 'x' } } });
+    const records = ['a', 'b', 'c', 'd'].map((id, at) => task(id, at + 1, { body }));
+    await write(store, { records, watermark });
+    await write(store, { nowMs: 900, oldestMs: 25, compactBeforeMs: 35, inUse: [[1, 1]] });
+    const rest = '{"exitCode":3,"task":{"request":{"name":"n","env":{}}}}';
+    const compacted = { ...records[2]!, body: rest, isCompacted: true };
+    const kept = [records[0], compacted, records[3]];
+    expect(records.flatMap(({ id }) => store.get(id) ?? [])).toEqual(kept);
+    expect(store.after(1, 0, 9).map((id) => store.get(id))).toEqual(kept);
+    expect(store.list({ order: 'id', limit: 9, onlyFull: true })).toHaveLength(2);
+    await write(store, { records: [records[2]!] });
+    expect(store.summary()).toMatchObject({ tasks: 3, compactedTasks: 1, watermarks: [watermark] });
+    await write(store, { nowMs: 900, oldestMs: 99 });
+    expect(store.summary()).toMatchObject({ tasks: 0, watermarks: [] });
+  });
+
+  test.each([[[1, 2, 3]], [[3, 1, 2, 1, 3]]])(
+    'keeps all tasks that reused a key, arriving as %j',
+    async (numbers) => {
+      const store = open();
+      for (const number of numbers)
+        await write(store, { records: [task('a', number)], compactBeforeMs: 0 });
+      expect(store.get('a')).toEqual(task('a', 3));
+      const found = store.list({ order: 'id', limit: 9 });
+      expect(found.map((row) => store.get(qualifyId(row))?.serial)).toEqual([3, 2, 1]);
+      expect(store.list({ order: 'id', limit: 9, after: found[1] })).toMatchObject([{ number: 1 }]);
+    },
+  );
+
+  test('compacts a burst of big tasks before it evicts old ones, and keeps their keys', async () => {
+    const store = open();
+    const limits = { compactBeforeMs: 15, bytesMax: 1e6, inUse: [[2, 2]] } as const;
+    const body = JSON.stringify({ task: { payload: { sealed: 'x'.repeat(100_000) } } });
+    const big = { body, digest: 'd', keyUntilMs: 500 };
+    const burst = Array.from({ length: 30 }, (_, at) => task(`t${at}`, at + 2, big));
+    await write(store, { records: [task('old', 1), ...burst], ...limits });
+    expect(store.summary().tasks).toBe(31);
+    expect(store.summary().bytes).toBeLessThanOrEqual(1e6);
+    expect([store.get('t0'), store.get('t29')]).toEqual([burst[0], burst[29]]);
+    expect(store.get('t1')).toMatchObject({ isCompacted: true, digest: 'd' });
+    await write(store, { ...limits, bytesMax: 1 });
+    expect([store.summary().tasks, store.get('t1')?.digest]).toEqual([0, 'd']);
+  });
+
+  test('at its limit, evicts the oldest unused tasks, and keeps recent ones full', async () => {
+    const store = open();
+    const records = Array.from({ length: 900 }, (_, at) => task(`t${at}`, at + 1));
+    await write(store, { records, compactBeforeMs: 8950 });
+    await write(store, { bytesMax: 0.8 * store.summary().bytes, inUse: [[1, 1]] });
+    expect(['t0', 't1', 't890'].map((id) => store.get(id)?.id)).toEqual(['t0', undefined, 't890']);
+    expect(store.get('t895')).toEqual(records[895]);
   });
 
   test('prunes tasks by size and age, and keys only by their expiry', async () => {
@@ -165,7 +236,7 @@ describe.each([
     expect([store.get('a')?.digest, store.get('c')]).toEqual(['d', undefined]);
     await write(store, { nowMs: 501 });
     expect(store.get('a')).toBeUndefined();
-    expect(store.summary()).toEqual({ watermarks: [], tasks: 0, bytes: 0 });
+    expect(store.summary()).toEqual({ watermarks: [], tasks: 0, compactedTasks: 0, bytes: 0 });
   });
 });
 

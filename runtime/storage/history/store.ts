@@ -75,7 +75,7 @@ export class SqliteHistory implements HistoryStore {
   }
 
   summary(): HistorySummary {
-    return this.cachedSummary ?? { watermarks: [], tasks: 0, bytes: 0 };
+    return this.cachedSummary ?? { watermarks: [], tasks: 0, compactedTasks: 0, bytes: 0 };
   }
 
   get(id: string): HistoryRecord | undefined {
@@ -160,7 +160,8 @@ export class SqliteHistory implements HistoryStore {
    * After a failure, only a real write can show that the disk has recovered.
    */
   private isNoop(change: HistoryChange): boolean {
-    if (change.records.length > 0 || change.watermark !== undefined) return false;
+    if (change.records.length > 0 || change.watermark || change.discarded) return false;
+    if (this.summary().hasBacklog) return false;
     if (this.writer !== undefined || this.hasFailed || this.hasDamagedIndex) return false;
     try {
       return this.read((database) => database.hasExpired(change)) === false;
@@ -210,6 +211,10 @@ export class SqliteHistory implements HistoryStore {
   }
 
   private scrub(after: string): string | undefined {
+    // One damaged block has many records. We wait for their repair, and then repeat the step, or the
+    // ones that did not fit into the list would be found only on the next day.
+    const isListFull = () => this.damaged.size >= DAMAGED_MAX;
+    if (isListFull()) return after;
     try {
       const step = this.read((database) => database.scrub(after));
       for (const id of step?.damaged ?? []) this.onDamaged(id);
@@ -217,7 +222,7 @@ export class SqliteHistory implements HistoryStore {
         this.log.error('history has a damaged index, which will be rebuilt', { file: this.file });
         this.hasDamagedIndex = true;
       }
-      return step?.last;
+      return isListFull() ? after : step?.last;
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       this.log.error('history cannot be verified', { file: this.file, error: error.message });

@@ -12,7 +12,7 @@ import { requireArrayDependencies, requireKnownDependencies } from '../store/dep
 import { recordDefaults } from '../submit/admission.ts';
 import type { ChangeDeps } from './change.ts';
 import { refuseForService } from './kill.ts';
-import { prepareRerun, type RetryDeps } from './retry.ts';
+import { prepareRerun, type RetryDeps, refuseIfCompacted } from './retry.ts';
 
 export interface ReopenDeps
   extends Pick<ChangeDeps, 'admission' | 'caller' | 'clock' | 'lifecycle'>,
@@ -26,6 +26,7 @@ export interface ReopenDeps
  */
 export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void {
   refuseForService(task, 'requeued');
+  refuseIfCompacted(task, 'be requeued');
   validateReopening(deps, task);
   prepareRerun(deps, [task], (payloads) => {
     // The task may have been reopened or archived while its payload was read.

@@ -178,6 +178,15 @@ export function retryEach(
   );
 }
 
+/** Throws BAD_REQUEST if the history has dropped what the task was submitted with. */
+export function refuseIfCompacted(task: Task, action: string): void {
+  if (!getSubmittedTask(task).isCompacted) return;
+  throw new MesozooError(
+    'BAD_REQUEST',
+    `task ${task.id} cannot ${action}, because the history has dropped its script, environment and files (by default seven days after its end, or sooner at the size limit): submit it again`,
+  );
+}
+
 /** Reads what is needed to run ended tasks again: their payloads, and the state of their leases. */
 export function prepareRerun(
   deps: Pick<RetryDeps, 'client' | 'leases' | 'refuse'>,
@@ -231,6 +240,7 @@ function resubmit(
   const { id, chart, request } = task;
   const { elements, idempotencyKey, ownKey = idempotencyKey, changes = {} } = options;
   refuseForService(task, 'retried');
+  refuseIfCompacted(task, 'be retried');
   if (!chart.isFinal && elements === undefined)
     throw new MesozooError('BAD_REQUEST', `task ${id} has not ended: it is ${chart.state}`);
   const successor = findSuccessor(taskStore, task);

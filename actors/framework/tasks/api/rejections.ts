@@ -30,7 +30,8 @@ export function publishRejection(
       ? deriveTaskId(idempotencyKey, owner)
       : generateId(name, { next: () => seed });
   // An existing task with the same key keeps its state; only the second request is rejected.
-  const existing = taskStore.findIfReadable(taskId as TaskId);
+  const found = taskStore.findIfReadable(taskId as TaskId);
+  const existing = found?.isCompacted ? undefined : found;
   const event: TaskEvent = {
     taskId,
     name,

@@ -4,26 +4,29 @@ import {
   type ArchivedEnd,
   type Columns,
   comparisons,
+  enablesCompaction,
   estimateRecordBytes,
   type HistoryChange,
   type HistoryQuery,
   type HistoryRecord,
   type HistoryStore,
   type HistorySummary,
-  isLater,
+  isCompacted,
   type KeyRecord,
   type ListPosition,
+  parseQualifiedId,
+  qualifyId,
   type TaskRecord,
   type Watermark,
 } from '#actors/ports/history-store.ts';
 import { createMatcher } from '../store/filter.ts';
+import { applyChange, type Stored, type TableName, type Tables } from './record-rules.ts';
 
 export class MemoryHistory implements HistoryStore {
-  private readonly tasks = new Map<string, TaskRecord>();
-  private readonly keys = new Map<string, KeyRecord>();
+  private readonly tables = new MemoryTables();
   private readonly watermarks = new Map<number, Watermark>();
   private readonly defer: (run: () => void) => void;
-  private bytes = 0;
+  private hasBacklog = false;
 
   /** `defer` must run its argument asynchronously. */
   constructor(defer: (run: () => void) => void) {
@@ -31,11 +34,18 @@ export class MemoryHistory implements HistoryStore {
   }
 
   summary(): HistorySummary {
-    return { watermarks: [...this.watermarks.values()], tasks: this.tasks.size, bytes: this.bytes };
+    const { tasks, compactedTasks } = this.tables;
+    return {
+      watermarks: [...this.watermarks.values()],
+      tasks: tasks.size + compactedTasks,
+      compactedTasks,
+      bytes: this.tables.measure().bytes,
+      hasBacklog: this.hasBacklog || undefined,
+    };
   }
 
   get(id: string): HistoryRecord | undefined {
-    return this.tasks.get(id) ?? this.keys.get(id);
+    return this.tables.read(id)?.record;
   }
 
   listDamaged(): readonly string[] {
@@ -43,7 +53,8 @@ export class MemoryHistory implements HistoryStore {
   }
 
   list(query: HistoryQuery): readonly ListPosition[] {
-    return [...this.tasks.values()]
+    return this.tables
+      .list(query.onlyFull ? 'tasks' : undefined)
       .filter(createMatcher(query))
       .sort(comparisons[query.order])
       .slice(0, query.limit);
@@ -56,7 +67,8 @@ export class MemoryHistory implements HistoryStore {
   columns(after: Columns | undefined, limit: number): readonly Columns[] {
     const compare = (a: Columns, b: Columns) =>
       a.array === b.array ? comparisons.newest(a, b) : a.array < b.array ? 1 : -1;
-    return [...this.tasks.values()]
+    return this.tables
+      .list('tasks')
       .filter((task) => after === undefined || compare(task, after) > 0)
       .sort(compare)
       .slice(0, limit)
@@ -64,15 +76,16 @@ export class MemoryHistory implements HistoryStore {
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {
-    return [...this.tasks.values(), ...this.keys.values()]
+    return [...this.tables.list(), ...this.tables.keys.values()]
       .filter((record) => record.epoch === epoch && record.serial > serial)
       .sort((a, b) => a.serial - b.serial)
       .slice(0, limit)
-      .map(({ id }) => id);
+      .map((record) => (isCompacted(record) ? qualifyId(record) : record.id));
   }
 
   listEnds(after: number, upTo: number): readonly ArchivedEnd[] {
-    return [...this.tasks.values()]
+    return this.tables
+      .list('tasks')
       .flatMap(({ id, owner, body }) => {
         const ends: ArchivedEnd[] = JSON.parse(body).ends ?? [];
         return ends.map(({ number, term }) => ({ id, number, term, owner }));
@@ -87,39 +100,86 @@ export class MemoryHistory implements HistoryStore {
   }
 
   write(change: HistoryChange, saved: SaveCallback): void {
-    const { records, watermark } = change;
-    for (const record of records) this.add(record);
+    const { tables } = this;
+    const { watermark, nowMs } = change;
+    tables.compacts ||= enablesCompaction(change);
+    this.hasBacklog = applyChange(tables, change);
     if (watermark && watermark.upTo > (this.watermarks.get(watermark.epoch)?.upTo ?? 0))
       this.watermarks.set(watermark.epoch, watermark);
-    this.prune(change);
+    for (const key of tables.keys.values()) if (key.keyUntilMs < nowMs) tables.keys.delete(key.id);
+    const epochs = new Set(tables.list().map(({ epoch }) => epoch));
+    for (const { epoch, untilMs } of this.watermarks.values())
+      if (untilMs < nowMs && !epochs.has(epoch)) this.watermarks.delete(epoch);
     this.defer(() => saved());
   }
+}
 
-  private add(record: HistoryRecord): void {
-    const before = this.get(record.id);
-    if (before !== undefined && !isLater(record, before)) return;
-    if (before !== undefined) this.remove(before);
-    if ('body' in record) {
-      this.tasks.set(record.id, record);
-      this.bytes += estimateRecordBytes(record);
-    } else this.keys.set(record.id, record);
+class MemoryTables implements Tables<TaskRecord> {
+  readonly tasks = new Map<string, TaskRecord>();
+  readonly keys = new Map<string, KeyRecord>();
+  compacts = false;
+  compactedTasks = 0;
+  /** By id, the latest task first. */
+  private readonly compacted = new Map<string, TaskRecord[]>();
+  private readonly size = { bytes: 0, fullBytes: 0 };
+
+  measure() {
+    return this.size;
   }
 
-  private remove(record: HistoryRecord): void {
-    if (this.tasks.delete(record.id)) this.bytes -= estimateRecordBytes(record);
-    this.keys.delete(record.id);
+  /** Without a name, lists both tables. */
+  list(table?: TableName): TaskRecord[] {
+    if (table === undefined) return [...this.list('tasks'), ...this.list('compacted')];
+    return [...this[table].values()].flat();
   }
 
-  private prune({ nowMs, oldestMs, bytesMax }: HistoryChange): void {
-    for (const task of [...this.tasks.values()].sort((a, b) => a.endedAtMs - b.endedAtMs)) {
-      if (task.endedAtMs >= oldestMs && this.bytes <= bytesMax) break;
-      this.remove(task);
-      // The idempotency key may outlast the task, so that a repeated submission does not run again.
-      const { epoch, serial, id, state, digest, keyUntilMs } = task;
-      this.keys.set(id, { epoch, serial, id, state, digest, keyUntilMs });
-    }
-    for (const key of this.keys.values()) if (key.keyUntilMs < nowMs) this.remove(key);
-    for (const watermark of this.watermarks.values())
-      if (watermark.untilMs < nowMs) this.watermarks.delete(watermark.epoch);
+  listOldest(table: TableName, beforeMs: number): TaskRecord[] {
+    return this.list(table)
+      .filter(({ endedAtMs }) => endedAtMs < beforeMs)
+      .sort((a, b) => a.endedAtMs - b.endedAtMs);
+  }
+
+  read(id: string): Stored | undefined {
+    const listTasks = (of: string) =>
+      [this.tasks.get(of) ?? [], this.compacted.get(of) ?? []].flat();
+    const task = parseQualifiedId(id);
+    const record =
+      this.keys.get(id) ??
+      listTasks(id)[0] ??
+      (task && listTasks(task.id).find(({ number }) => number === task.number));
+    return record && { record, isDamaged: false };
+  }
+
+  insert({ record }: Stored): void {
+    const { id } = record;
+    this.count(record, 1);
+    if (isCompacted(record))
+      this.compacted.set(id, [record, ...(this.compacted.get(id) ?? [])].sort(comparisons.newest));
+    else if ('body' in record) this.tasks.set(id, record);
+    else this.keys.set(id, record);
+  }
+
+  remove({ record }: Stored): void {
+    const { id } = record;
+    this.count(record, -1);
+    if (isCompacted(record)) {
+      const others = this.compacted.get(id)!.filter((other) => other !== record);
+      if (others.length > 0) this.compacted.set(id, others);
+      else this.compacted.delete(id);
+    } else if (!this.tasks.delete(id)) this.keys.delete(id);
+  }
+
+  take(_: TableName, record: TaskRecord): Stored {
+    const stored = { record, isDamaged: false };
+    this.remove(stored);
+    return stored;
+  }
+
+  private count(record: HistoryRecord, sign: 1 | -1): void {
+    if (!('body' in record)) return;
+    const bytes = sign * estimateRecordBytes(record);
+    this.size.bytes += bytes;
+    if (record.isCompacted) this.compactedTasks += sign;
+    else this.size.fullBytes += bytes;
   }
 }

@@ -26,7 +26,8 @@ export function toTaskView(task: Task): TaskView {
     killRequested: (chart.value === 'lost' && chart.context.killRequested) || undefined,
     heldBy: task.heldBy,
     payload: task.payload && toPayloadView(task.payload),
-    notification: task.payload?.notify === undefined ? undefined : notification,
+    notification:
+      task.payload?.notify === undefined && !task.isCompacted ? undefined : notification,
     submittedAtMs: task.submittedAtMs,
     endedAtMs: task.endedAtMs,
     reason: task.reason,

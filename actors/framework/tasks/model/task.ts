@@ -139,6 +139,8 @@ export interface Task extends StoredTaskFields {
   openDependencies: number;
   /** The number of dependents and pending notifications that keep this task from being archived. */
   pins: number;
+  /** Read from a record of the history that no longer has the script, environment and files. */
+  isCompacted?: true | undefined;
 }
 
 /** Returns the kill grace period of the task's current attempt. */

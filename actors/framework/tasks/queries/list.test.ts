@@ -121,10 +121,14 @@ test('a step of a list examines a part of the tasks and of the history', () => {
 
 test('a step of a list with fields reads few archived records', () => {
   const taskStore = createStore('a');
-  addHistory(taskStore, createIds(100), (at) => at + 2);
+  const ids = createIds(100);
+  addHistory(taskStore, ids, (at) => at + 2);
   const [first] = taskStore.all();
   let reads = 0;
-  taskStore.archived!.get = (id) => ({ ...first!, id, order: ++reads });
+  taskStore.archived!.get = (id) => {
+    reads += 1;
+    return { ...first!, id, order: ids.indexOf(id) + 2 };
+  };
   const steps = listInSteps(taskStore, taskRequests.list.parse({ fields: [] }), toTaskView);
   steps.next();
   expect(reads).toBe(20);

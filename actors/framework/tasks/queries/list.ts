@@ -11,6 +11,7 @@ import type { TaskReplies, taskRequests } from '#protocol/tasks/task-api.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import type { Task } from '../model/task.ts';
+import { toStoredId } from '../store/archived-tasks.ts';
 import { createMatcher, toColumns } from '../store/filter.ts';
 import type { TaskStore } from '../store/task-store.ts';
 
@@ -44,7 +45,7 @@ export function* listTasks(
   const found = yield* selectPage(taskStore, query);
   const page = found.slice(0, query.limit);
   const more = found.length > page.length;
-  const matches = createMatcher(query);
+  const matches = createMatcher({ ...query, after: undefined });
   const tasks: TaskReplies['list']['tasks'] = [];
   const explains = filter.fields?.includes('wait');
   const texts: string[] = [];
@@ -52,16 +53,19 @@ export function* listTasks(
     withKnownJson({ tasks, more }, `{"tasks":[${texts.join()}],"more":${more}}`);
   let bytes = 0;
   let records = 0;
-  // A damaged record, of which the reply warns, must not hide the other tasks.
-  const find = (id: TaskId) => (filter.numbers ? taskStore.find(id) : taskStore.findIfReadable(id));
-  for (const { id, live } of page) {
-    const task = live?.chart.isFinal === false ? live : find(id as TaskId);
+  for (const match of page) {
+    const { live } = match;
+    // A damaged record, of which the reply warns, must not hide the other tasks.
+    const task =
+      live?.chart.isFinal === false
+        ? live
+        : taskStore.findListed(match, filter.numbers !== undefined);
     // The record is damaged, or the history has pruned it since we selected the page.
     if (task === undefined) continue;
     // The task may have changed since its slice, and the history applies `untilMs` only roughly. The
     // last task stays, as the cursor of the next page.
     const isMatch = matches(toColumns(task)) && !isTooLate(task, query);
-    if (!isMatch && !(more && id === page.at(-1)!.id)) {
+    if (!isMatch && !(more && match === page.at(-1))) {
       yield;
       continue;
     }
@@ -125,10 +129,13 @@ function isTooLate({ submittedAtMs }: Task, { untilMs }: HistoryQuery): boolean 
 function examineArchived(taskStore: TaskStore, query: HistoryQuery): Examined {
   const history = taskStore.archived?.history;
   if (history === undefined || query.states?.some(isFinal) === false) return { matches: [] };
-  const until = history.seek(query, ARCHIVED_PER_STEP);
-  const places = history.list({ ...query, until });
+  // Arrays that reused a key have the same id, and only the number tells their elements apart.
+  const array = query.array ? taskStore.findIfReadable(query.array as TaskId) : undefined;
+  const stored = array ? { ...query, array: toStoredId(array).id, numbers: [array.order] } : query;
+  const until = history.seek(stored, ARCHIVED_PER_STEP);
+  const places = history.list({ ...stored, until });
   return {
-    matches: places.filter(({ id }) => taskStore.get(id as TaskId) === undefined),
+    matches: places.filter(({ id, number }) => taskStore.get(id as TaskId)?.order !== number),
     until: places.length < query.limit ? until : places.at(-1),
   };
 }
@@ -146,7 +153,10 @@ function resolveCursor(
       : { id: '', number: fromNumber - 1, position: Number.MAX_SAFE_INTEGER };
   }
   // In id order, the cursor is valid even if the task does not exist.
-  if (order === 'id') return { id: after, number: 0, position: 0 };
+  if (order === 'id') {
+    const task = taskStore.findIfReadable(after as TaskId);
+    return { id: after, number: 0, position: 0, ...(task && toStoredId(task)) };
+  }
   const last = taskStore.find(after as TaskId);
   if (last === undefined)
     throw new MesozooError(

@@ -1,10 +1,21 @@
 /** Read access to the tasks in the history. */
 
-import type { HistoryStore } from '#actors/ports/history-store.ts';
+import {
+  type HistoryStore,
+  type ListPosition,
+  parseQualifiedId,
+  qualifyId,
+} from '#actors/ports/history-store.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { getLastNumber, type Task } from '../model/task.ts';
 import { decodeTaskState, restoreTask, type TaskStateNode } from '../model/task-codec.ts';
+
+/** Returns the id and number under which the history has a task, whose own id may be qualified. */
+export function toStoredId({ id, order }: Task): Pick<ListPosition, 'id' | 'number'> {
+  const parsed = id.startsWith('key-') ? parseQualifiedId(id) : undefined;
+  return parsed?.number === order ? parsed : { id, number: order };
+}
 
 /**
  * Reads tasks from the history. The results are read-only copies that are not in the task store.
@@ -33,7 +44,7 @@ export class ArchivedTasks {
   findLastNumber(): number {
     try {
       const [newest] = this.history.list({ order: 'newest', limit: 1 });
-      const task = newest && this.read(newest.id as TaskId);
+      const task = newest && this.read(qualifyId(newest) as TaskId);
       return task === undefined ? 0 : getLastNumber(task);
     } catch (error) {
       if (error instanceof MesozooError) return 0;
@@ -49,7 +60,9 @@ export class ArchivedTasks {
     const record = this.history.get(id);
     if (record === undefined || !('body' in record)) return undefined;
     try {
-      return this.restore(id, decodeTaskState(Buffer.from(record.body)));
+      const task = this.restore(id, decodeTaskState(Buffer.from(record.body)), id !== record.id);
+      if (task !== undefined && record.isCompacted) task.isCompacted = true;
+      return task;
     } catch (cause) {
       // A record that release 1.0 wrote has no checksum, so a flipped bit is noticed only here.
       const message = `the history's record of task ${id} is damaged: check the leading master's disk`;
@@ -57,11 +70,14 @@ export class ArchivedTasks {
     }
   }
 
-  private restore(id: TaskId, state: TaskStateNode): Task | undefined {
+  private restore(id: TaskId, state: TaskStateNode, isQualified: boolean): Task | undefined {
     const node = state.task!;
     if (node.element === undefined) return restoreTask(id, node, state, undefined);
-    const array = this.getLive(node.element.array) ?? this.get(node.element.array);
-    // The array may have been pruned just before this element.
+    const arrayId = node.element.array;
+    const array = isQualified
+      ? this.get(qualifyId({ id: arrayId, number: node.order }) as TaskId)
+      : (this.getLive(arrayId) ?? this.get(arrayId));
+    // The array may have been pruned just before this element, or a later task has its id.
     return array?.order === node.order ? restoreTask(id, node, state, array) : undefined;
   }
 }

@@ -4,6 +4,7 @@
  */
 
 import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
+import { type ListPosition, qualifyId } from '#actors/ports/history-store.ts';
 import type { Holder } from '#actors/shared/auth/shared-limit.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
@@ -115,6 +116,17 @@ export class TaskStore {
     }
   }
 
+  /**
+   * Finds the task of a row of the history. If its idempotency key has been reused, a later task has
+   * its id, and it gets the qualified one. Throws NO_HISTORY only if `isStrict`.
+   */
+  findListed(row: Pick<ListPosition, 'id' | 'number'>, isStrict = false): Task | undefined {
+    const latest = this.findIfReadable(row.id as TaskId);
+    if (latest?.order === row.number) return latest;
+    const id = qualifyId(row) as TaskId;
+    return isStrict ? this.find(id) : this.findIfReadable(id);
+  }
+
   getByNumber(number: number): Task | undefined {
     const id = this.idsByNumber.get(number);
     return id && this.tasks.get(id);
@@ -123,7 +135,9 @@ export class TaskStore {
   /** Falls back to the history. Throws NO_HISTORY. */
   findIdByNumber(number: number): string | undefined {
     const query = { numbers: [number], order: 'oldest', limit: 1 } as const;
-    return this.idsByNumber.get(number) ?? this.archived?.history.list(query)[0]?.id;
+    if (this.idsByNumber.has(number)) return this.idsByNumber.get(number);
+    const row = this.archived?.history.list(query)[0];
+    return row && this.findListed(row, true)?.id;
   }
 
   all(): Iterable<Task> {
