@@ -170,16 +170,19 @@ services:
 
   coord-1:
     <<: *coord
+    hostname: coord-1
     environment: { <<: *coord-environment, MESOZOO_MEMBER: 1, MESOZOO_HTTP_NAMES: coord-1, MESOZOO_DATA: /data/coord-1 }
     volumes: ["coord-1:/data/coord-1", "./infra/zoo.cfg:/etc/mesozoo/zoo.cfg:ro"]
     ports: ["127.0.0.1:${MESOZOO_ZOOKEEPER_PORT_1:-2181}:2181"]
   coord-2:
     <<: *coord
+    hostname: coord-2
     environment: { <<: *coord-environment, MESOZOO_MEMBER: 2, MESOZOO_HTTP_NAMES: coord-2, MESOZOO_DATA: /data/coord-2 }
     volumes: ["coord-2:/data/coord-2", "./infra/zoo.cfg:/etc/mesozoo/zoo.cfg:ro"]
     ports: ["127.0.0.1:${MESOZOO_ZOOKEEPER_PORT_2:-2182}:2181"]
   coord-3:
     <<: *coord
+    hostname: coord-3
     environment: { <<: *coord-environment, MESOZOO_MEMBER: 3, MESOZOO_HTTP_NAMES: coord-3, MESOZOO_DATA: /data/coord-3 }
     volumes: ["coord-3:/data/coord-3", "./infra/zoo.cfg:/etc/mesozoo/zoo.cfg:ro"]
     ports: ["127.0.0.1:${MESOZOO_ZOOKEEPER_PORT_3:-2183}:2181"]

@@ -15,7 +15,7 @@ import {
 import { MesozooError } from '#protocol/core/errors.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
 import { startIdleGc } from '#runtime/process/idle-gc.ts';
-import { runScheduledBackups } from './backup/schedule.ts';
+import { BackupScheduler } from './backup/schedule.ts';
 import type { ChildExit } from './children/child.ts';
 import { ShutdownFollower } from './children/instance-shutdown.ts';
 import { ProcessRecorder } from './children/process-recorder.ts';
@@ -93,6 +93,7 @@ export class Supervisor {
       upgrader,
       open,
       stopping,
+      backups: new BackupScheduler(data, reporter, stopping),
       recorder: new ProcessRecorder(data, reporter, plan.options.portOffset),
       inspection: new SupervisorInspection(),
       onPrepared: () => this.advance({ type: 'PREPARED' }),
@@ -170,14 +171,14 @@ export class Supervisor {
     cluster: Cluster,
     onReady: (ready: ReadyCluster) => Promise<void>,
   ): Promise<void> {
-    const { data, reporter, open, stopping } = this.context;
+    const { backups, reporter, open, stopping } = this.context;
     const seconds = (performance.now() - this.startedMs) / 1000;
     reporter.line(`  Ready after ${seconds.toFixed(1)} s.`);
     await onReady({ cluster, logins: open.logins, stopping, stopRequested: this.stopRequested });
     // The chart refuses this event if a stop has begun during `onReady`.
     if (!this.lifecycle.trySend({ type: 'ANNOUNCED' })) return;
     startIdleGc();
-    void runScheduledBackups(data, reporter, stopping);
+    backups.start();
   }
 
   /** Reports a completed step of the start. Throws if the supervisor has begun to stop meanwhile. */

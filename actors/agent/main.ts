@@ -43,6 +43,7 @@ import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { followKeyring, loadLocalSecret } from '#runtime/auth/secrets-file.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
 import { systemRandom } from '#runtime/basics/random.ts';
+import { startServerReports } from '#runtime/host-report/server.ts';
 import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
 import { openHttp } from '#runtime/net/http/http.ts';
 import {
@@ -211,6 +212,8 @@ void runProcess({
           ? new ClusterFilter({ clock: systemClock, log }, identity).wrap(connected.transport)
           : relayThroughLeader(connected.transport, config.cluster, joinedHost),
     };
+    const readExpiries = () => readOwnExpiries(config.hostCert, httpTls);
+    if (!stop.onlyCleansUp) startServerReports('agent', config, common.transport, readExpiries);
     const files = new LocalTaskFiles(common, {
       data: config.data,
       subjects: createSubjects(config.cluster),
@@ -307,7 +310,7 @@ void runProcess({
           onlyCleansUp: stop.onlyCleansUp,
           series: () =>
             collectProcessMetrics('agent', config.data, {
-              ...readOwnExpiries(config.hostCert, httpTls),
+              ...readExpiries(),
               // A connection outlasts the certificate that it began with, which the server's host renews.
               nats: joinedHost === undefined ? connected.certificateExpiryMs() : undefined,
             }),

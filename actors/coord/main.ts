@@ -12,6 +12,7 @@ import { followKeyring } from '#runtime/auth/secrets-file.ts';
 import { pauseEventLoop, systemClock } from '#runtime/basics/clock.ts';
 import { systemRandom } from '#runtime/basics/random.ts';
 import { measureCoordCapacity } from '#runtime/coord/capacity.ts';
+import { startServerReports } from '#runtime/host-report/server.ts';
 import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
 import { connectRole } from '#runtime/nats/role-connection.ts';
 import { openHttp } from '#runtime/net/http/http.ts';
@@ -91,6 +92,12 @@ void runProcess({
     );
     const http = openHttp(httpTls);
     const identity = { name, clusterId: config.clusterId, digest: toSystemDigest(secret) };
+    const filtered = new ClusterFilter({ clock: systemClock, log }, identity).wrap(main.transport);
+    const readExpiries = () => ({
+      ...readOwnExpiries(config.hostCert, httpTls),
+      zookeeper: tls?.expiryMs,
+    });
+    startServerReports('coord', config, filtered, readExpiries);
     let actor: CoordActor | undefined;
     return {
       ports: {
@@ -109,7 +116,7 @@ void runProcess({
       // subject whether a coord with its member id already runs, and exits if one answers.
       claim: {
         subject: createSubjects(config.cluster).coordClaim(config.member),
-        transport: new ClusterFilter({ clock: systemClock, log }, identity).wrap(main.transport),
+        transport: filtered,
       },
       create(ports: CoordPorts) {
         actor = new CoordActor(ports, {
@@ -135,9 +142,8 @@ void runProcess({
               server: parsed?.servers.find(({ id }) => id === config.member),
               process: readProcessInfo(config.data, redactSecrets(zooCfg), () =>
                 collectProcessMetrics('coord', config.data, {
-                  ...readOwnExpiries(config.hostCert, httpTls),
+                  ...readExpiries(),
                   nats: main.certificateExpiryMs(),
-                  zookeeper: tls?.expiryMs,
                 }),
               ),
               saslUsers: sasl?.users,

@@ -13,6 +13,9 @@ import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { followKeyring } from '#runtime/auth/secrets-file.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
 import { systemRandom } from '#runtime/basics/random.ts';
+import { silentLog } from '#runtime/basics/silent-log.ts';
+import { followNatsExpiry } from '#runtime/host-report/nats-expiry.ts';
+import { startServerReports } from '#runtime/host-report/server.ts';
 import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
 import { connectRole } from '#runtime/nats/role-connection.ts';
 import { createHttpClient } from '#runtime/net/http/client.ts';
@@ -81,6 +84,15 @@ void runProcess({
       masterId: config.id,
       secret,
     });
+    const readNatsExpiry = followNatsExpiry(connected, config.nats, (nats) =>
+      connectRole('master', `${config.id}-probe`, { ...config, nats }, silentLog, {
+        firstConnectTimeoutMs: 1_000,
+      }),
+    );
+    startServerReports('master', config, transport, async () => ({
+      ...readOwnExpiries(config.hostCert, httpTls),
+      nats: await readNatsExpiry(),
+    }));
     let actor: MasterActor | undefined;
     return {
       ports: {

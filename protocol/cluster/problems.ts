@@ -30,11 +30,13 @@ export const problemCodes = {
   SCHEDULE_OVERDUE: 'A schedule has not succeeded for longer than its timetable explains.',
   TABLE_FILLING: "A limited table, or a user's share of it, is at least 80 % full.",
 
-  BACKUP_FAILING: 'The last scheduled backup has failed.',
+  BACKUP_FAILING: 'A scheduled backup has failed twice in a row.',
   BACKUP_OVERDUE: 'No backup has succeeded for longer than its timetable explains.',
   DISK_FILLING: "A host's disk is nearly full.",
   CLOCK_SKEW: "A host's clock differs from the others.",
   CERTIFICATE_EXPIRING: 'A certificate expires soon, or has expired.',
+  INSTALLATION_MISSING: 'Node or mesozoo was removed under a running host.',
+  SERVER_FAILING: 'A server keeps exiting, or has lost its supervisor or its data directory.',
 
   CLOCK_UNTRUSTED: "The leading master's clock has jumped, so nothing expires by it yet.",
 

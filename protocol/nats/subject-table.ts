@@ -241,7 +241,7 @@ export const subjectTable: readonly SubjectRow[] = [
     listens: ['master'],
     kind: 'message',
     description:
-      'Everything that the agent of a joined host sends; only that host may publish under its name. `to.<master>`: agent messages; `seek`: leader discovery; `pass.<subject>`: output and inspection events, which the leader validates and republishes.',
+      'Everything that the agent of a joined host sends; only that host may publish under its name. `to.<master>`: agent messages; `seek`: leader discovery; `report`: problems of the host; `pass.<subject>`: output and inspection events, which the leader validates and republishes.',
   },
   {
     pattern: 'agent.all',

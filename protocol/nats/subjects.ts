@@ -92,8 +92,11 @@ export function isInbox(subject: string, added?: readonly string[]): boolean {
   return isReplySubject(subject, added) && !hasPrefix(subject, IMPORT_REPLY_PREFIX);
 }
 
+const HOST_REPORTS = `${inboxPrefixes.master}.reports.`;
+
 /** Whether only servers publish and subscribe to this subject. */
 export function isPeerSubject(subject: string): boolean {
+  if (subject.startsWith(HOST_REPORTS)) return true;
   return /^[^._][^.]*\.(quorum\.(?!state)|(agent|master|history|secrets|submissions)\.)/.test(
     subject,
   );
@@ -233,6 +236,9 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
     masterClaim: (id: MasterId) => `${cluster}.history.to.${id}-claim`,
     /** Among the masters' inboxes, because coords may publish nowhere else to a master. */
     duplicates: () => `${inboxPrefixes.master}.duplicates.${cluster}`,
+    /** Among the masters' inboxes too. The agent of a joined host passes its host's name. */
+    hostReports: (host?: string) =>
+      host === undefined ? `${HOST_REPORTS}${cluster}` : `${fromHost(host)}.report`,
     secrets: () => `${cluster}.secrets.all`,
     submissions: () => `${cluster}.submissions.all`,
     historyAll: () => `${cluster}.history.all`,

@@ -38,6 +38,8 @@ export const treePaths = {
   hostRegistry: '/mesozoo/hosts',
   /** The last resources and attributes of the agents of those hosts. Created on first use. */
   hostAgents: '/mesozoo/host-agents',
+  /** The hosts' last reports, if they name problems. Created on first use. */
+  hostReports: '/mesozoo/host-reports',
   /** Written in order to read the cluster's time from its Stat. */
   clock: '/mesozoo/clock',
   /** Written after each backup, so that its Stat has the time of the last one. */

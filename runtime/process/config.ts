@@ -149,6 +149,8 @@ const common = {
     .regex(/^[\w.-]+(,[\w.-]+)*$/, 'names, for example leader.mesos,mesos.example.org')
     .transform((value) => value.split(','))
     .default([]),
+  /** Set by the supervisor: the host that the process names in its reports to the leader. */
+  supervisedHost: z.string().min(1).optional(),
   /** The host certificate that the supervisor renews. The process only reports its expiry. */
   hostCert: z.string().min(1).optional(),
   /** The supervisor's file whose keyring, if it has one, replaces the system's or host's secret. */

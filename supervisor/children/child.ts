@@ -7,6 +7,7 @@ import { ChildProcess, spawn } from 'node:child_process';
 import { Lifecycle } from '#actors/core/lifecycle.ts';
 import type { Inspection } from '#actors/ports/inspection.ts';
 import { type ChildContext, childMachine } from '#machines/supervisor/child.ts';
+import type { HostFinding } from '#protocol/cluster/host-report.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
 import { raisePriority } from '#runtime/basics/cpu-priority.ts';
 import { spawnWithLog } from '#runtime/basics/log-file.ts';
@@ -18,6 +19,9 @@ import {
 import { type ProcessIdentity, readStartTime } from '../core/process-identity.ts';
 import { adoptProcess } from './adopted-process.ts';
 import { readCrashReason } from './log-file.ts';
+
+/** Fewer exits in a row may be a passing fault, which the restarts have dealt with. */
+const CRASH_LOOP_EXITS = 5;
 
 export interface ChildSpec {
   /** For example `coord-1`. */
@@ -101,6 +105,16 @@ export class Child {
 
   get isAdopted(): boolean {
     return this.process !== undefined && !(this.process instanceof ChildProcess);
+  }
+
+  /** Returns a finding after a fatal exit, and in a crash loop until a process has become stable. */
+  inspect(): HostFinding[] {
+    const isLooping = this.backoffMs > 0 && this.exitsInARow >= CRASH_LOOP_EXITS;
+    const hasFailed = this.lifecycle.matches('failed');
+    if (!isLooping && !hasFailed) return [];
+    const what = hasFailed ? 'is not restarted after a fatal error' : 'keeps exiting';
+    const message = `${this.name} ${what} (log: ${this.spec.log})`;
+    return [{ code: 'SERVER_FAILING', severity: 'warning', key: this.name, message }];
   }
 
   signal(signal: NodeJS.Signals): void {

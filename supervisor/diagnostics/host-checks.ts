@@ -1,7 +1,7 @@
 /** The checks of `mesozoo doctor` that need no running cluster. They change nothing. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, globSync, readFileSync, statfsSync, statSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
+import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { readMissingLimits } from '#runtime/agent/cgroups/missing-limits.ts';
 import { findProgram } from '#runtime/agent/linux/programs.ts';
@@ -15,23 +15,25 @@ import { formatPath } from '../core/paths.ts';
 import { isAlive } from '../core/process-identity.ts';
 import { isAgentOnly, readEnrollment } from '../hosts/model/enrollment.ts';
 import { describeMultiHostRisk, findNatsServer, probeNatsServer } from '../nats/nats-server.ts';
+import { checkDisks } from './disk-checks.ts';
 import { collectFindings, error, type Finding, ok, type Verdicts, warning } from './finding.ts';
 import { checkPorts } from './port-checks.ts';
 import { describeClosedSandboxes, describeSettings } from './settings-checks.ts';
 
 const MIB = 1024 * 1024;
-const FULL_DISK_MIB = 1;
-const LOW_DISK_MIB = 1024;
 const LOW_MEMORY_MIB = 256;
 const OPEN_FILES_MIN = 8192;
-const TMPFS_MAGIC = 0x01021994;
-export const CLOCK_TOLERANCE_MS = 2_000;
+const CLOCK_TOLERANCE_MS = 2_000;
 
-/** `portOffset` overrides the saved one. Never rejects. */
+/**
+ * `portOffset` overrides the saved one. `hasListedDisks` says that the leader's list of problems
+ * warns of disks, so that these checks need not. Never rejects.
+ */
 export function checkHost(
   data: DataDirectory,
   portOffset: number | undefined,
   hasExternalNats = false,
+  hasListedDisks = false,
 ): Promise<Finding[]> {
   return collectFindings({
     versions: checkVersions(data),
@@ -39,7 +41,7 @@ export function checkHost(
     processes: checkProcesses(data),
     settings: checkSettings(data),
     ports: checkPorts(data, portOffset, hasExternalNats),
-    disk: checkDisks(data),
+    disk: checkDisks(data, hasListedDisks),
     limits: checkLimits(data),
     cgroups: checkCgroups(data),
     engine: checkEngine(data),
@@ -99,28 +101,6 @@ function* checkProcesses(data: DataDirectory): Verdicts {
     const reason = running.includes(name) ? undefined : readCrashReason(log);
     if (reason !== undefined)
       yield error(`${name} has crashed: ${reason}; log: ${formatPath(log)}`);
-  }
-}
-
-/** Any directory in the data directory may be a disk of its own. */
-export function* checkDisks(data: DataDirectory): Verdicts {
-  let root = data.path;
-  while (!existsSync(root)) root = dirname(root);
-  const names = globSync('{logs,coord-*,master-*,agent-*}', { cwd: data.path });
-  const devices = new Set<number>();
-  for (const path of [root, ...names.sort().map((name) => data.resolve(name))]) {
-    const { dev } = statSync(path);
-    if (devices.has(dev)) continue;
-    devices.add(dev);
-    const { bavail, bsize, files, ffree, type } = statfsSync(path);
-    const freeMib = Math.floor((bavail * bsize) / MIB);
-    const space = `${formatMebibytes(freeMib)} free for ${path}`;
-    if (files > 0 && ffree === 0)
-      yield error(`the disk of ${path} has no free inodes: delete files`);
-    else if (freeMib < FULL_DISK_MIB) yield error(`the disk of ${path} is full: make room`);
-    else yield freeMib < LOW_DISK_MIB ? warning(`only ${space}: make room`) : ok(space);
-    if (type === TMPFS_MAGIC)
-      yield warning(`${path} is in memory, and a reboot erases it: use a disk`);
   }
 }
 

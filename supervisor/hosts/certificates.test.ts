@@ -1,13 +1,14 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { CertificateAuthority } from '#runtime/net/tls/authority.ts';
 import { encodeCaData, readCaFromEnv } from '#runtime/net/tls/ca-data.ts';
 import { isRenewalDue, readCertificate, readLifetimeMs } from '#runtime/net/tls/renewal.ts';
 import { DataDirectory, type Secrets } from '../config/data-directory.ts';
-import { CertificateRenewer } from './certificates.ts';
+import { CertificateRenewer, type CertificateRenewerDeps } from './certificates.ts';
+import { buildTrustBundles } from './join/authority.ts';
 import {
   type Enrollment,
   getTlsPaths,
@@ -17,7 +18,10 @@ import {
 
 const DAY_MS = 86_400_000;
 
-function createRenewer(secrets: () => Secrets | undefined) {
+function createRenewer(
+  secrets: () => Secrets | undefined,
+  overrides: Partial<CertificateRenewerDeps> = {},
+) {
   const data = new DataDirectory(mkdtempSync(join(tmpdir(), 'mesozoo-certificates-')));
   loadOrCreateKey(data);
   const stopping = new AbortController();
@@ -35,6 +39,7 @@ function createRenewer(secrets: () => Secrets | undefined) {
     enrollment: () => ({ id: 'a', address: 'a', servers: [{}], hostSecret: 's' }) as Enrollment,
     loadJoinClient: () => Promise.reject(new MesozooError('CONNECTION_LOST')),
     reportError: () => undefined,
+    ...overrides,
   });
   return { data, renewer, revisions };
 }
@@ -58,6 +63,31 @@ test('an agent-only host can start while no join server responds', async () => {
   await renewer.prepare();
   expect(readCertificate(data.resolve(HTTPS_IDENTITY))).toBeDefined();
 });
+
+test.each([365, -365])(
+  'certificates from an issuer whose clock was off by %i days are replaced',
+  async (days) => {
+    const bundles = await buildTrustBundles(new CertificateAuthority('secret'));
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    let offsetMs = days * DAY_MS;
+    const call = vi.fn(async () => ({
+      bundles,
+      certificate: `offset ${offsetMs}`,
+      httpsCertificate: '',
+      lifetimeMs: 90 * DAY_MS,
+      nowMs: Date.now() + offsetMs,
+    }));
+    const { data, renewer } = createRenewer(() => undefined, {
+      loadJoinClient: async () => ({ call }) as never,
+    });
+    await renewer.renew();
+    offsetMs = 0;
+    await vi.advanceTimersByTimeAsync(600_000);
+    expect(readFileSync(getTlsPaths(data).cert, 'utf8')).toBe('offset 0');
+    expect(call).toHaveBeenCalledTimes(2);
+  },
+);
 
 test.each([
   [61, 2030, false],

@@ -26,6 +26,8 @@ import {
   writeTrustBundles,
 } from './model/enrollment.ts';
 
+const DOUBTFUL_RENEWAL_MS = 30_000;
+
 export interface CertificateRenewerDeps {
   readonly data: DataDirectory;
   readonly cluster: Pick<Cluster, 'configureNats'>;
@@ -48,6 +50,8 @@ export class CertificateRenewer {
    * standalone host, which has no enrollment and no certificate of its own.
    */
   private expiryMs: number | undefined;
+  /** The monotonic time from which the certificates are renewed, whatever their expiry. */
+  private renewAtMs = Infinity;
   private writtenAuthorityId: string | undefined;
   private timer: NodeJS.Timeout | undefined;
 
@@ -97,7 +101,8 @@ export class CertificateRenewer {
     const { expiryMs, lifetimeMs } = this;
     if (expiryMs === undefined) return;
     this.timer = setInterval(() => {
-      if (isRenewalDue(expiryMs, lifetimeMs)) void this.renew();
+      if (isRenewalDue(expiryMs, lifetimeMs) || performance.now() > this.renewAtMs)
+        void this.renew();
     }, getCheckIntervalMs(lifetimeMs)).unref();
   }
 
@@ -142,7 +147,13 @@ export class CertificateRenewer {
     data.writeText(HTTPS_IDENTITY, reply.httpsCertificate + pem);
     this.lifetimeMs = reply.lifetimeMs;
     this.expiryMs = Date.now() + reply.lifetimeMs;
-    if (Date.now() - reply.nowMs > reply.lifetimeMs / 2)
+    // If the clocks are far apart, the issuer's may be the wrong one. Our certificates have then
+    // expired, or are not valid yet, and would stay so for weeks after its correction. So we ask
+    // again until the clocks agree.
+    const wasDoubtful = this.renewAtMs < Infinity;
+    const isDoubtful = isRenewalDue(reply.nowMs + reply.lifetimeMs, reply.lifetimeMs);
+    this.renewAtMs = isDoubtful ? performance.now() + DOUBTFUL_RENEWAL_MS : Infinity;
+    if (!wasDoubtful && Date.now() - reply.nowMs > reply.lifetimeMs / 2)
       reportError(
         `this host's clock is so far ahead of the cluster's (${new Date(reply.nowMs).toISOString()}) that certificates may appear expired: set the clock`,
       );

@@ -3,12 +3,22 @@
  * good is replaced, and all of its users are then attached to the new one.
  */
 import type { SessionCredentials } from '#actors/client/contract.ts';
+import { ClusterFilter } from '#actors/shared/cluster-filter.ts';
 import type { Login } from '#protocol/auth/logins.ts';
+import { BACKUP_SOURCE, FIRST_HOST } from '#protocol/cluster/host-report.ts';
+import { createSubjects } from '#protocol/nats/subjects.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { silentLog } from '#runtime/basics/silent-log.ts';
+import { inspectDisk } from '#runtime/host-report/disks.ts';
+import { runHostReporter } from '#runtime/host-report/reporter.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { ConnectedTransport } from '#runtime/nats/nats.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { ClusterMonitor } from '../cluster/monitor.ts';
 import { watchCoords } from '../cluster/watch-coords.ts';
 import { getKeyring } from '../config/keyring.ts';
+import { childKinds } from '../core/stop-policy.ts';
+import { listDisks } from '../diagnostics/disk-checks.ts';
 import type { PreparedRole } from '../hosts/local-host.ts';
 import { closeSession } from '../nats/close-session.ts';
 import { stayConnected } from '../nats/connect.ts';
@@ -74,6 +84,7 @@ export class ClusterConnection {
     this.attach();
     void monitor.recordInitializedCoords((error) => recorder.reportFailure(error));
     watchCoords({ data, cluster, reporter, host, stopping });
+    this.startReports();
     // The first host waits for the quorum and the masters. A joined host enters a cluster that has
     // them, and waits until that has accepted its agent and its coord.
     const waiter = plan.joinedAs === undefined ? monitor : host;
@@ -92,6 +103,35 @@ export class ClusterConnection {
   async close(): Promise<void> {
     this.context.inspection.detach();
     await this.current?.close();
+  }
+
+  /** Reports what the servers cannot: backups, and the exits and disks of those that do not run. */
+  private startReports(): void {
+    const { plan, data, backups, stopping } = this.context;
+    const identity = { name: 'supervisor', clusterId: data.readCluster()?.clusterId };
+    const filter = new ClusterFilter({ clock: systemClock, log: silentLog }, identity);
+    const subject = createSubjects(DEFAULT_CLUSTER).hostReports();
+    const common = {
+      supervisedHost: plan.joinedAs ?? FIRST_HOST,
+      publish: (payload: Uint8Array) => {
+        if (!stopping.aborted) filter.wrap(this.current!.transport).publish(subject, payload);
+      },
+    };
+    void runHostReporter({
+      ...common,
+      source: BACKUP_SOURCE,
+      inspect: async () => backups.inspect(),
+    });
+    void runHostReporter({
+      ...common,
+      source: 'supervisor',
+      inspect: async (previous) => {
+        const children = childKinds.flatMap((kind) => this.cluster.list(kind));
+        const findings = children.flatMap((child) => child.inspect());
+        for (const use of listDisks(data)) findings.push(...(await inspectDisk(use, previous)));
+        return findings;
+      },
+    });
   }
 
   private attach(): void {

@@ -5,7 +5,10 @@
  * Ctrl-C can arrive during any `await`, and the stop does not wait for the start. A step that went
  * on would leave a process that nobody stops, so the signal is checked before whatever starts one.
  */
+
+import { FIRST_HOST } from '#protocol/cluster/host-report.ts';
 import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
+import type { BackupScheduler } from '../backup/schedule.ts';
 import type { ChildExit } from '../children/child.ts';
 import { startLogRotation } from '../children/log-file.ts';
 import { findChildren, lockForSupervisor, stopPreviousRun } from '../children/orphans.ts';
@@ -45,6 +48,7 @@ export interface StartContext {
   readonly inspection: SupervisorInspection;
   readonly host: LocalHost;
   readonly upgrader: HostUpgrader;
+  readonly backups: BackupScheduler;
   readonly open: OpenParts;
   /** Aborted when the supervisor begins to stop. */
   readonly stopping: AbortSignal;
@@ -127,7 +131,12 @@ export function createCluster(
       taskPorts: process.env.MESOZOO_TASK_PORTS?.split(','),
       coords: data.readCoords().present,
       prefersFirstMaster: true,
-      env: { MESOZOO_HOST_CERT: getTlsPaths(data).cert, ...env, ...buildChildEnv(plan.options) },
+      env: {
+        MESOZOO_HOST_CERT: getTlsPaths(data).cert,
+        MESOZOO_SUPERVISED_HOST: plan.joinedAs ?? FIRST_HOST,
+        ...env,
+        ...buildChildEnv(plan.options),
+      },
       inspection: context.inspection,
       // An upgrade restarts the next child only when the last one has written this file.
       prepareStart: plan.handover && ((name) => prepareStartedFile(data, name)),

@@ -50,6 +50,7 @@ export function createKernel(deps: KernelDeps): Kernel {
 export function tickKernel(kernel: Kernel): void {
   kernel.liveness.tick();
   kernel.hosts.refresh();
+  kernel.hostReports.tick();
   kernel.agentController.tick();
   kernel.revocableOffers.rescindExcess();
   kernel.revocableLaunches.enforceLimits();

@@ -65,6 +65,7 @@ import { Operators } from '../operators/operators.ts';
 import { ReservationManager } from '../operators/reservation-manager.ts';
 import { UsageStore } from '../operators/usage-store.ts';
 import { WriteBatcher } from '../persistence/write-batcher.ts';
+import { HostReports } from '../problems/host-reports.ts';
 import { ProblemRegistry } from '../problems/registry.ts';
 import { listClockProblems } from '../problems/untrusted-clock.ts';
 import { DirectoryProber } from '../relay/directories.ts';
@@ -273,6 +274,7 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
     liveness,
     registration,
     catalog,
+    hostReports: new HostReports(below),
     duplicates,
     coords: new CoordStatusCollector(
       { ...below, gatherMs: timing.coordStatusWaitMs },

@@ -168,6 +168,7 @@ export class Leadership implements ServingLeadership {
         this.kernel.operators,
         this.kernel.schedule,
         this.kernel.hosts,
+        this.kernel.hostReports,
         this.kernel.suspects,
         this.kernel.alerts,
         this.kernel.backfillStore,
@@ -294,6 +295,7 @@ export class Leadership implements ServingLeadership {
       kernel.operators.takeChanges(this.acl),
       kernel.schedule.takeChanges(this.acl),
       kernel.hosts.takeChanges(this.acl),
+      kernel.hostReports.znodes.takeChanges(this.acl),
       kernel.suspects.takeChanges(this.acl),
       kernel.alerts.takeChanges(this.acl),
       kernel.backfillStore.takeChanges(this.acl),
@@ -347,6 +349,7 @@ export class Leadership implements ServingLeadership {
     kernel.log.info('recovered', { launches: kernel.launches.size });
     kernel.leader.startServing();
     kernel.hosts.begin();
+    kernel.hostReports.begin();
     kernel.hostFailures.begin();
     adoptInstances(kernel, this.bundledOwner.framework.id);
     kernel.clusterMetrics.addPastAllocations(this.bundled.pastAllocations());

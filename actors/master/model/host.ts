@@ -23,6 +23,7 @@ const registrySchema = z.object({
 
 export interface Member extends HostProcesses {
   readonly id: string;
+  readonly isJoined: boolean;
   readonly isLeaving: boolean;
   /** Unlike an agent's id, its name outlasts its data. */
   readonly agentNames: readonly string[];
@@ -34,6 +35,7 @@ export function decodeMembers(data: Uint8Array): Member[] {
   if (hosts.length === 0 && standalone) hosts.push({ ...standalone, id: standalone.name });
   return hosts.map(({ joined, leaving, ...host }) => ({
     ...host,
+    isJoined: joined !== undefined,
     isLeaving: leaving !== undefined,
     agentNames: joined
       ? [host.id]

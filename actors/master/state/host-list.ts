@@ -117,6 +117,19 @@ export class HostList {
     }
   }
 
+  has(name: string): boolean {
+    return this.hostNames.has(name);
+  }
+
+  findName(id: string): string | undefined {
+    return this.hosts.get(id)?.member.name;
+  }
+
+  /** The name of the host that began the cluster, unless it has left. */
+  get firstName(): string | undefined {
+    return this.hosts.values().find(({ member }) => !member.isJoined)?.member.name;
+  }
+
   /** Returns undefined for an agent that was started by hand, or that another has replaced. */
   findAgent(agentId: AgentId): ListedAgent | undefined {
     const name = getAgentName(agentId);

@@ -95,7 +95,7 @@ Examples:
  */
 async function listFullDisks(): Promise<string[]> {
   const { resolveDataDirectory } = await import('#supervisor/config/options.ts');
-  const { checkDisks } = await import('#supervisor/diagnostics/host-checks.ts');
+  const { checkDisks } = await import('#supervisor/diagnostics/disk-checks.ts');
   const { SYSTEM_DATA_DIRECTORY } = await import('#supervisor/core/default-data.ts');
   const own = resolveDataDirectory({});
   const data = own.exists() ? own : resolveDataDirectory({ data: SYSTEM_DATA_DIRECTORY });

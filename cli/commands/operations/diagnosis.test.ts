@@ -3,7 +3,7 @@ import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { version } from '#runtime/process/version.ts';
 import { type ClusterReport, checkCluster } from './diagnosis.ts';
 
-test('doctor reports failures, other versions, failing logs and wrong clocks', () => {
+test('doctor reports failures, other versions and failing logs', () => {
   const report = {
     health: {
       status: 'unavailable',
@@ -12,15 +12,14 @@ test('doctor reports failures, other versions, failing logs and wrong clocks', (
     masters: [{ version }],
     coords: [{ version: '0.0.1' }],
     processes: [
-      { process: 'coord-1', droppedLines: 0, clockOffsetMs: 500 },
-      { process: 'agent-1', droppedLines: 3, writeError: 'ENOSPC', clockOffsetMs: -90_000 },
+      { process: 'coord-1', droppedLines: 0 },
+      { process: 'agent-1', droppedLines: 3, writeError: 'ENOSPC' },
     ],
   } as unknown as ClusterReport;
   expect(Array.from(checkCluster(report), ({ level, text }) => `${level} ${text}`)).toEqual([
     'error no quorum',
     expect.stringMatching(/^warning .* processes run 0\.0\.1:/),
     expect.stringMatching(/^error agent-1 cannot write its log \(ENOSPC; lines dropped: 3/),
-    expect.stringMatching(/^warning the clock of agent-1 is 1m 30s behind/),
   ]);
 });
 

@@ -4,7 +4,6 @@ import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { formatHealth } from '#protocol/cluster/health.ts';
 import { formatProblem } from '#protocol/cluster/problems.ts';
-import { formatDuration } from '#protocol/core/format.ts';
 import { MEMBERSHIP_FILE, readMembership } from '#runtime/auth/membership.ts';
 import { findMembership } from '#runtime/nats/user-connection.ts';
 import { version } from '#runtime/process/version.ts';
@@ -21,7 +20,7 @@ import {
   type Verdicts,
   warning,
 } from '#supervisor/diagnostics/finding.ts';
-import { CLOCK_TOLERANCE_MS, checkHost } from '#supervisor/diagnostics/host-checks.ts';
+import { checkHost } from '#supervisor/diagnostics/host-checks.ts';
 import { admitsServers, checkExternalNats } from '#supervisor/diagnostics/nats-checks.ts';
 import {
   type AssessedStatus,
@@ -114,12 +113,16 @@ export async function diagnose(
     }
   }
   const hasExternalNats = nats.some(({ level }) => level === 'ok');
+  const cluster = await collectFindings({ cluster: connectAndCheck() });
+  const hasListedDisks = report?.state?.problems?.some(({ code }) => code === 'DISK_FILLING');
   const findings = [
     // On an agent-only host, another account than the supervisor's sees no data directory. The
     // host's checks would then report the running supervisor's ports as taken, so we skip them.
-    ...(membership && !data.exists() ? [] : await checkHost(data, portOffset, hasExternalNats)),
+    ...(membership && !data.exists()
+      ? []
+      : await checkHost(data, portOffset, hasExternalNats, hasListedDisks)),
     ...nats,
-    ...(await collectFindings({ cluster: connectAndCheck() })),
+    ...cluster,
   ];
   return { data, findings, report };
 }
@@ -160,17 +163,11 @@ export function* checkCluster({ health, masters, coords, state, processes }: Clu
   const pending = describePendingFinalization({ masters, coords, state });
   if (pending !== undefined) yield warning(pending);
   if (processes === undefined)
-    yield warning(
-      'logs and clocks were not checked: run this command as the account that runs the cluster',
-    );
+    yield warning('logs were not checked: run this command as the account that runs the cluster');
   for (const reply of processes ?? []) {
-    const { process, writeError, droppedLines, clockOffsetMs } = reply;
+    const { process, writeError, droppedLines } = reply;
     if (writeError !== undefined) yield error(formatLogFailure(reply));
     else if (droppedLines > 0)
       yield warning(`the log of ${process} works again (lines dropped: ${droppedLines})`);
-    if (Math.abs(clockOffsetMs) > CLOCK_TOLERANCE_MS)
-      yield warning(
-        `the clock of ${process} is ${formatDuration(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead of' : 'behind'} this host's: synchronize both with NTP`,
-      );
   }
 }

@@ -37,7 +37,7 @@ export function isRenewalDue(expiryMs: number, lifetimeMs: number, nowMs = Date.
 
 /** Renewal is polled, because one long timer would miss a suspend or a step of the clock. */
 export function getCheckIntervalMs(lifetimeMs: number): number {
-  return Math.min(60_000, lifetimeMs / 10);
+  return Math.min(5_000, lifetimeMs / 10);
 }
 
 /** Generates the key of an HTTPS certificate. `pem` is the private key. */

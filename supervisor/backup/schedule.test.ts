@@ -1,0 +1,80 @@
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { DataDirectory } from '../config/data-directory.ts';
+import { BackupScheduler, SCHEDULE_FILE } from './schedule.ts';
+
+const DAY_MS = 86_400_000;
+const save = async (path: string) => writeFileSync(path, '');
+const moveClock = (days: number) => vi.setSystemTime(Date.now() + days * DAY_MS);
+const listCodes = (scheduler: BackupScheduler) => scheduler.inspect()?.map(({ code }) => code);
+
+async function setUp() {
+  const data = new DataDirectory(mkdtempSync(join(tmpdir(), 'mesozoo-schedule-')));
+  vi.useFakeTimers({ toFake: ['Date', 'performance'] });
+  onTestFinished(() => {
+    vi.useRealTimers();
+    rmSync(data.path, { recursive: true });
+  });
+  data.openCluster(1);
+  const schedule = (name: string) => {
+    mkdirSync(data.resolve(name));
+    data.write(SCHEDULE_FILE, { directory: data.resolve(name), everySeconds: 86_400, keep: 3 });
+    return data.resolve(name);
+  };
+  const restart = () =>
+    new BackupScheduler(data, { error: () => undefined }, new AbortController().signal);
+  const [directory, scheduler] = [schedule('backups'), restart()];
+  await scheduler.check(save);
+  return { directory, scheduler, schedule, restart };
+}
+
+test('backups without their directory fail and become overdue, also across a restart', async () => {
+  const { directory, scheduler, restart } = await setUp();
+  rmSync(directory, { recursive: true });
+  await scheduler.check(save);
+  expect(listCodes(scheduler)).toEqual([]);
+  await scheduler.check(save);
+  expect(listCodes(scheduler)).toEqual(['BACKUP_FAILING']);
+  moveClock(30);
+  const next = restart();
+  await next.check(save);
+  expect(listCodes(next)).toBeUndefined();
+  await next.check(save);
+  expect(listCodes(next)).toEqual(['BACKUP_OVERDUE', 'BACKUP_FAILING']);
+  mkdirSync(directory);
+  await next.check(save);
+  expect(listCodes(next)).toEqual([]);
+});
+
+test('a suspend is no problem, a hanging backup is, and another directory ends it', async () => {
+  const { scheduler, schedule } = await setUp();
+  moveClock(3);
+  expect(listCodes(scheduler)).toEqual([]);
+  const hang = vi.fn(() => new Promise(() => undefined));
+  void scheduler.check(hang);
+  await expect.poll(() => hang).toHaveBeenCalled();
+  expect(listCodes(scheduler)).toEqual([]);
+  vi.advanceTimersByTime(30_000);
+  await scheduler.check(save);
+  expect(listCodes(scheduler)).toEqual(['BACKUP_OVERDUE']);
+  schedule('other');
+  await scheduler.check(save);
+  expect(listCodes(scheduler)).toEqual([]);
+});
+
+test.each([365, -365])(
+  "a clock that is %i days off the file server's adds one backup",
+  async (days) => {
+    const { directory, scheduler } = await setUp();
+    const [first] = readdirSync(directory);
+    moveClock(days);
+    for (let check = 0; check < 5; check++) {
+      vi.advanceTimersByTime(10_000);
+      await scheduler.check(save);
+    }
+    expect(readdirSync(directory)).toHaveLength(2);
+    expect(readdirSync(directory)).toContain(first);
+  },
+);
