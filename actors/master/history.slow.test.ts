@@ -262,7 +262,7 @@ test('a damaged record is reported, and repaired once a master that has it runs'
   const [get, write] = [history.get.bind(history), history.write.bind(history)];
   history.listDamaged = () => [...damaged];
   history.get = (id) => {
-    if (damaged.has(id)) throw new MesozooError('NO_HISTORY');
+    if (damaged.has(get(id)?.id ?? id)) throw new MesozooError('NO_HISTORY');
     return get(id);
   };
   history.write = (change, saved) => {

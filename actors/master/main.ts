@@ -160,7 +160,8 @@ void runProcess({
             cluster: config.cluster,
             masterId: config.id,
             historyLimits: {
-              timeMs: config.historyDays * DAY_MS,
+              timeMs: config.historyDays && config.historyDays * DAY_MS,
+              fullMs: config.historyRetryDays && config.historyRetryDays * DAY_MS,
               bytesMax: historyMib * 1024 ** 2,
             },
             retention: { count: config.endedTasksInTree },

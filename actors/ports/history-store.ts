@@ -100,7 +100,6 @@ export interface HistoryQuery {
 export interface HistoryChange {
   readonly records: readonly HistoryRecord[];
   readonly watermark?: Watermark | undefined;
-  readonly inUse?: NumberRanges | undefined;
   readonly nowMs: number;
   readonly oldestMs: number;
   /** Tasks that ended before it are compacted. Once it was given, release 1.3 cannot read the store. */

@@ -26,6 +26,8 @@ export interface UsageRow extends Usage {
 
 export interface HistoryView {
   readonly keptMs: number;
+  /** How long a task can be retried, and keeps its idempotency key. Absent before release 1.4. */
+  readonly retryMs?: number;
   readonly bytesMax: number;
   /** The number of ended tasks that are not archived yet. */
   readonly tasksInTree: number;
@@ -33,6 +35,8 @@ export interface HistoryView {
   readonly copies: readonly {
     readonly masterId: string;
     readonly tasks: number;
+    /** How many of them have lost their script, environment and files. */
+    readonly compactedTasks?: number | undefined;
     readonly bytes: number;
     /** The number of archived tasks that this replica lacks. */
     readonly missing: number;

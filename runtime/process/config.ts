@@ -236,7 +236,8 @@ const schemas = {
        * Retention of ended tasks: the age and size of the history, and how many recent tasks stay
        * in the znode tree.
        */
-      historyDays: days.default(7),
+      historyDays: days.optional(),
+      historyRetryDays: days.optional(),
       historyMib: amount.optional(),
       endedTasksInTree: integer.min(0).max(50_000).default(10_000),
       /** The account name of the user `local`. Defaults to the account that runs the master. */

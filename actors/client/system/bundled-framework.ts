@@ -13,6 +13,7 @@ import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { Metrics } from '#protocol/cluster/cluster-api.ts';
 import type { Problem, ProblemSources } from '#protocol/cluster/problems.ts';
 import type { TimeLimits } from '#protocol/cluster/role-api.ts';
+import type { Feature } from '#protocol/core/cluster-version.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId, Epoch, FrameworkId } from '#protocol/core/ids.ts';
 import type { FrameworkInfo } from '#protocol/frameworks/framework-api.ts';
@@ -119,6 +120,8 @@ export interface BundledDeps {
   readonly epoch: Epoch;
   /** False once another master may have been elected. */
   readonly mayLead: () => boolean;
+  /** Whether the cluster version allows the feature. */
+  readonly isEnabled: (feature: Feature) => boolean;
   readonly launches: LaunchHost;
   /** For reading the state that a previous leader wrote. */
   readonly client: CoordClient;

@@ -27,7 +27,7 @@ export function bundledTasks(
 ): BundledFrameworkFactory {
   const history = ports.history ?? new MemoryHistory((run) => ports.clock.after(0, run));
   const replica = new HistoryReplica({ ...ports, history }, options);
-  const timeMs = Math.min(defaultRetention.timeMs, replica.historyLimits.timeMs);
+  const timeMs = Math.min(defaultRetention.timeMs, replica.historyLimits.fullMs);
   const retention = { ...defaultRetention, timeMs, ...options.retention };
   const { listBuckets = () => taskBuckets } = options;
   return {

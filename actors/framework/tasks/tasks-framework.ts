@@ -106,7 +106,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     const { taskStore } = this;
     const metrics = new MetricsCollector(clock);
     this.metricsCollector = metrics;
-    this.historyMs = replica.historyLimits.timeMs;
+    this.historyMs = replica.historyLimits.fullMs;
     this.deps = deps;
     taskStore.archived = new ArchivedTasks(replica.store, (id) => taskStore.get(id));
     this.uses = new UseTracker(deps, taskStore, this.historyMs);

@@ -8,6 +8,7 @@
  */
 
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
+import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { computeRecordBytesMax } from '#protocol/nats/payload-sizes.ts';
@@ -113,6 +114,7 @@ export class Leadership implements ServingLeadership {
       afterCommit,
       afterSend: (writer) => writes.afterSend(writer),
       backlog: () => writes.backlog(),
+      isEnabled: (feature) => isFeatureEnabled(feature, this.kernel.clusterVersion.current),
       getRecordBytesMax: () => computeRecordBytesMax(transport.maxPayloadBytes),
       slicer: this.kernel.slicer,
       seal,

@@ -16,7 +16,7 @@ export function defineHistory(command: Command, deps: CommandDeps): void {
     .description('show the replication status of the task history')
     .option(
       '--accept-loss',
-      'accept that missing records are lost; their idempotency keys may run again',
+      'accept that missing or damaged records are lost; their idempotency keys may run again',
     )
     .addHelpText(
       'after',
@@ -32,7 +32,8 @@ export function defineHistory(command: Command, deps: CommandDeps): void {
   });
 }
 
-function formatHistory({ keptMs, bytesMax, tasksInTree, copies }: HistoryView): string {
+function formatHistory(view: HistoryView): string {
+  const { keptMs, retryMs = keptMs, bytesMax, tasksInTree, copies } = view;
   const rows = formatTable(
     [
       { title: 'MASTER', value: (copy) => copy.masterId },
@@ -47,5 +48,5 @@ function formatHistory({ keptMs, bytesMax, tasksInTree, copies }: HistoryView): 
   const others = isEmpty
     ? '; there are no others.\n'
     : `; the others are on the masters' disks:\n\n${rows}`;
-  return `Ended tasks are kept for ${formatDuration(keptMs)}, up to ${formatMebibytes(bytesMax / MIB)}; mesozoo ps --all lists them.\nThe latest ${tasksInTree} are in the znode tree${others}`;
+  return `Ended tasks are kept for ${formatDuration(keptMs)}, up to ${formatMebibytes(bytesMax / MIB)}; mesozoo ps --all lists them.\nThey can be retried for ${formatDuration(retryMs)}.\nThe latest ${tasksInTree} are in the znode tree${others}`;
 }

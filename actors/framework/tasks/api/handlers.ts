@@ -21,7 +21,13 @@ import { holdTask, releaseTask } from '../actions/hold.ts';
 import { killTask, requeueTask } from '../actions/kill.ts';
 import { changeTaskAs } from '../actions/priority.ts';
 import { reopenTask } from '../actions/reopen.ts';
-import { loadPayloads, type RetryDeps, retryBulk, retryTask } from '../actions/retry.ts';
+import {
+  loadPayloads,
+  type RetryDeps,
+  refuseIfCompacted,
+  retryBulk,
+  retryTask,
+} from '../actions/retry.ts';
 import { signalTask } from '../actions/signal.ts';
 import { suspendTask } from '../actions/suspend.ts';
 import { grantTaskFiles, listInputs, requireTaskOnHost } from '../files/files.ts';
@@ -289,6 +295,7 @@ export function createTaskHandlers(
     'task.payload': {
       handle: ({ taskId, path }, { caller, respond, refuse }) => {
         const task = findAccessible(caller, taskId);
+        refuseIfCompacted(task, `show ${path}`);
         loadPayloads({ client: deps.client, refuse }, [task], (payloads) => {
           const { sealed } = payloads.get(task) ?? {};
           const file = sealed && deps.seal.unseal(sealed)?.files.find((one) => one.path === path);

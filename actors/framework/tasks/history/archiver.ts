@@ -76,9 +76,10 @@ export class Archiver {
 
   /**
    * Lowers the required watermarks to those of the leader's replica, accepting the missing records
-   * as lost.
+   * as lost, and its damaged ones too.
    */
   acceptLoss(): void {
+    this.deps.replica.discardDamaged();
     const status = this.deps.replica.status();
     this.accounting.watermarks = this.accounting.watermarks.map((watermark) => {
       const upTo = Math.min(watermark.upTo, getWatermark(status, watermark.epoch));
@@ -107,7 +108,8 @@ export class Archiver {
   private confirmUse(): void {
     this.confirmAtMs = this.nowMs + CONFIRM_INTERVAL_MS;
     const { replica, bundled, reportUse } = this.deps;
-    if (bundled.mayLead()) replica.confirmUse({ ...reportUse(), epoch: bundled.epoch });
+    const compacts = bundled.isEnabled('compactedHistory');
+    if (bundled.mayLead()) replica.confirmUse({ ...reportUse(), compacts, epoch: bundled.epoch });
   }
 
   private startBatch(): void {
@@ -152,7 +154,7 @@ export class Archiver {
     const { replica, bundled } = this.deps;
     const { epoch } = bundled;
     const nowMs = getTrustedClock(bundled.ports).stampMs();
-    const keptMs = replica.historyLimits.timeMs;
+    const keptMs = replica.historyLimits.fullMs;
     const { tasks } = batch;
     const records = tasks.map((task) =>
       toHistoryRecord(task, payload.get(task) ?? task.payload, {

@@ -19,8 +19,9 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { HistoryView } from '#protocol/tasks/history-api.ts';
 import { deriveTaskId } from '../model/identity.ts';
 import type { Archiver, ArchiverDeps } from './archiver.ts';
+import type { ReplicaStatus } from './messages.ts';
 import { isUserKey } from './records.ts';
-import { getWatermark, type ReplicaStatus } from './replica.ts';
+import { getWatermark } from './replica.ts';
 
 const LOG_MS = 60_000;
 /** How long a new leader expects a master that has a missing part of the history to appear. */
@@ -41,7 +42,7 @@ export class HistoryHealth {
   }
 
   /**
-   * Returns the archived record of an idempotency key, or undefined if the key is new or its task
+   * Returns the archived record of an idempotency key, or undefined if the key is new or expired, or its task
    * is still in memory. Throws if a user-chosen key cannot be checked or stored: UNAVAILABLE while
    * the history is being fetched, otherwise NO_HISTORY.
    */
@@ -51,7 +52,8 @@ export class HistoryHealth {
       return undefined;
     try {
       const record = replica.store.get(deriveTaskId(key, owner));
-      if (record !== undefined || !isUserKey(key)) return record;
+      if (record !== undefined && replica.holdsKey(record)) return record;
+      if (!isUserKey(key)) return undefined;
     } catch (error) {
       // The history cannot be read. Clients also generate keys, only to retry a request safely. We
       // take such a key for new, or a broken history would block ordinary submissions.
@@ -113,9 +115,10 @@ export class HistoryHealth {
       if (damaged.length > 0)
         texts.push({
           message: `the history of ${from} has damaged records (${damaged.length}, such as that of ${damaged[0]}); they are repaired if a running master has them`,
-          remedy: 'check its disk',
+          remedy:
+            'check its disk; if no master has them, delete them from the leader with: mesozoo status history --accept-loss',
         });
-    const missing = this.missing([status], 'upTo');
+    const missing = this.missing([status], 'upTo') + status.oldUnfetched!;
     if (missing > 0)
       texts.push({
         message: `the leading master lacks a part of the history, up to ${missing} tasks`,
@@ -130,11 +133,13 @@ export class HistoryHealth {
     const { replica, taskStore } = this.deps;
     return {
       keptMs: replica.historyLimits.timeMs,
+      retryMs: replica.historyLimits.fullMs,
       bytesMax: replica.historyLimits.bytesMax,
       tasksInTree: taskStore.endedCount,
       copies: [replica.status(), ...replica.peerStatuses()].map((one) => {
-        const { from: masterId, tasks, bytes, writeError } = one;
-        return { masterId, tasks, bytes, missing: this.missing([one], 'upTo'), writeError };
+        const { from: masterId, tasks, compactedTasks, bytes, writeError } = one;
+        const missing = this.missing([one], 'upTo') + (one.oldUnfetched ?? 0);
+        return { masterId, tasks, compactedTasks, bytes, missing, writeError };
       }),
       warnings: this.warnings(),
     };

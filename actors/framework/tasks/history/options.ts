@@ -11,9 +11,22 @@ export interface Retention {
 export const defaultRetention: Retention = { timeMs: 3_600_000, count: 10_000, countMax: 100_000 };
 
 export interface HistoryLimits {
-  /** Measured from the task's end. Also the lifetime of its idempotency key. */
+  /** Measured from the task's end. */
   readonly timeMs: number;
-  /** Applies to task records; idempotency keys are not counted. */
+  /** How long a record stays full, so that the task can be retried. Also the lifetime of its key. */
+  readonly fullMs: number;
+  /** Tasks are evicted beyond it, but never idempotency keys. */
   readonly bytesMax: number;
 }
-export const defaultHistoryLimits: HistoryLimits = { timeMs: 7 * DAY_MS, bytesMax: 1024 ** 3 };
+export const defaultHistoryLimits: HistoryLimits = {
+  timeMs: 1096 * DAY_MS,
+  fullMs: 7 * DAY_MS,
+  bytesMax: 1024 ** 3,
+};
+
+/** A `timeMs` that is given alone applies to keys and retries too, as it did before release 1.4. */
+export function resolveHistoryLimits(given: Partial<HistoryLimits> = {}): HistoryLimits {
+  const { timeMs = defaultHistoryLimits.timeMs, bytesMax = defaultHistoryLimits.bytesMax } = given;
+  const fullMs = given.fullMs ?? given.timeMs ?? defaultHistoryLimits.fullMs;
+  return { timeMs, fullMs: Math.min(fullMs, timeMs), bytesMax };
+}

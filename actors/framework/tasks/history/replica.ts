@@ -5,7 +5,6 @@
  * announces its damaged records too, and a peer that has one sends it.
  */
 
-import { z } from 'zod';
 import { getTrustedClock } from '#actors/core/retention-clock.ts';
 import { msUntilAlignedTick } from '#actors/core/timer-coalescing.ts';
 import type { Ports, SaveCallback, TrustedClock } from '#actors/ports/actor.ts';
@@ -14,18 +13,20 @@ import {
   type HistoryRecord,
   type HistoryStore,
   type HistorySummary,
+  qualifyId,
   type Watermark,
 } from '#actors/ports/history-store.ts';
 import { FragmentAssembler, publishInFragments } from '#actors/shared/fragments.ts';
-import { clockReport, numberRanges } from '#protocol/agents/use-api.ts';
 import { pack, unpack } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { assertMessageFormat, formatVersions } from '#protocol/core/formats.ts';
 import type { MasterId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
-import { taskStates } from '#protocol/tasks/task-states.ts';
-import { defaultHistoryLimits, type HistoryLimits } from './options.ts';
+import { includesNumber } from '#protocol/tasks/in-use.ts';
+import { type Message, message, type ReplicaStatus, type UseReport } from './messages.ts';
+import { type HistoryLimits, resolveHistoryLimits } from './options.ts';
+import { WatermarkExchange } from './watermarks.ts';
 
 const ANNOUNCE_INTERVAL_MS = 1_000;
 /**
@@ -38,57 +39,11 @@ const PEER_DISCOVERY_MS = 2_000;
 const PEER_EXPIRY_MS = 10_000;
 const FETCH_RETRY_MS = 3_000;
 const PRUNE_MS = 60_000;
+/** The pause between the writes of a long pruning, such as the first compaction after an upgrade. */
+const BACKLOG_PAUSE_MS = 20;
 /** A disk whose write takes longer than this is considered failed. */
 const WRITE_TIMEOUT_MS = 30_000;
 const PAGE_RECORDS = 500;
-
-const text = z.string();
-const number = z.number();
-const from = text.regex(/^[\w-]+$/).transform((id) => id as MasterId);
-const watermark = z.object({ epoch: number, upTo: number, untilMs: number });
-const key = z.object({
-  epoch: number,
-  serial: number,
-  id: text,
-  state: z.enum(taskStates),
-  digest: text,
-  keyUntilMs: number,
-});
-const task = key.extend({
-  number,
-  position: number,
-  endedAtMs: number,
-  array: text,
-  name: text,
-  queue: text,
-  owner: text,
-  agentId: text,
-  body: text,
-});
-const message = z.discriminatedUnion('type', [
-  z.object({
-    type: z.literal('has'),
-    from,
-    watermarks: z.array(watermark).readonly(),
-    tasks: number,
-    bytes: number,
-    writeError: text.optional(),
-    clock: clockReport.optional(),
-    use: z.object({ epoch: number, nowMs: number, inUse: numberRanges }).optional(),
-    damaged: z.array(text).readonly().optional(),
-  }),
-  z.object({ type: z.literal('repair'), record: z.union([task, key]) }),
-  z.object({ type: z.literal('fetch'), from, epoch: number, after: number }),
-  z.object({
-    type: z.literal('records'),
-    after: number,
-    watermark,
-    records: z.array(z.union([task, key])),
-  }),
-]);
-type Message<Type = string> = Extract<z.output<typeof message>, { type: Type }>;
-export type ReplicaStatus = Message<'has'>;
-type UseReport = NonNullable<ReplicaStatus['use']>;
 
 export interface ReplicaOptions {
   readonly cluster: string;
@@ -106,6 +61,7 @@ export class HistoryReplica {
   private readonly peers = new Map<MasterId, ReplicaStatus & { readonly lastSeenAtMs: number }>();
   /** The start times of the pending writes. All times in this class are monotonic. */
   private readonly writes: number[] = [];
+  private readonly exchange: WatermarkExchange;
   private readonly fragments = new FragmentAssembler();
   private readonly repairing = new Set<string>();
   /** When each damaged record was first announced. */
@@ -116,6 +72,7 @@ export class HistoryReplica {
   private unannouncedUse: UseReport | undefined;
   private failure: string | undefined;
   private startedAtMs: number | undefined;
+  private oldUnfetched = 0;
   private fetchAtMs = 0;
   private pruneAtMs = 0;
 
@@ -125,7 +82,8 @@ export class HistoryReplica {
     this.store = ports.history;
     this.trustedClock = getTrustedClock(ports);
     this.masterId = options.masterId;
-    this.historyLimits = { ...defaultHistoryLimits, ...options.historyLimits };
+    this.exchange = new WatermarkExchange(this.store);
+    this.historyLimits = resolveHistoryLimits(options.historyLimits);
     this.subjects = createSubjects(options.cluster);
     for (const subject of [this.subjects.historyAll(), this.subjects.historyTo(this.masterId)])
       ports.transport.subscribe(subject, ({ payload }) => this.receive(payload));
@@ -148,6 +106,7 @@ export class HistoryReplica {
       type: 'has',
       from: this.masterId,
       ...this.store.summary(),
+      oldUnfetched: this.oldUnfetched,
       writeError: this.writeError,
       damaged: this.store.listDamaged(),
     };
@@ -163,45 +122,77 @@ export class HistoryReplica {
     this.unannouncedUse = use;
   }
 
+  /** Whether a submission with the record's idempotency key is still a repetition of its task. */
+  holdsKey(record: HistoryRecord): boolean {
+    const nowMs = this.expiryNowMs;
+    if (record.keyUntilMs > nowMs || !('body' in record)) return true;
+    if (record.isCompacted) return false;
+    // Until the upgrade is finalized, an old record stays full. Its key expires all the same.
+    return (
+      record.endedAtMs >= nowMs - this.historyLimits.fullMs ||
+      includesNumber(this.use.inUse, record.number)
+    );
+  }
+
+  /** Deletes the damaged records that no peer has repaired, which would be reported for years. */
+  discardDamaged(): void {
+    const discarded = this.store.listDamaged().filter((id) => this.isBeyondRepair(id));
+    if (discarded.length > 0) this.write([], undefined, () => undefined, discarded);
+  }
+
   /** Writes records, and announces the new watermark to the peers once they are on disk. */
   write(
     records: readonly HistoryRecord[],
     watermark: Watermark | undefined,
     saved: SaveCallback,
+    discarded?: readonly string[],
   ): void {
     const { log } = this.ports;
-    const { timeMs, bytesMax } = this.historyLimits;
-    const { inUse } = this.use;
-    const nowMs = Math.min(this.use.nowMs, this.trustedClock.nowMs());
-    this.pruneAtMs = this.nowMs + PRUNE_MS;
+    const { timeMs, fullMs, bytesMax } = this.historyLimits;
+    const { inUse, compacts } = this.use;
+    const nowMs = this.expiryNowMs;
+    const ages = {
+      nowMs,
+      oldestMs: nowMs - timeMs,
+      compactBeforeMs: compacts ? nowMs - fullMs : undefined,
+    };
     this.writes.push(this.nowMs);
     this.start();
-    this.store.write(
-      { records, watermark, inUse, nowMs, oldestMs: nowMs - timeMs, bytesMax },
-      (failure) => {
-        this.writes.shift();
-        if (failure !== undefined && this.failure === undefined)
-          log.error('history cannot be written', { error: failure.message });
-        if (failure === undefined && this.failure !== undefined)
-          log.info('history is writable again');
-        this.failure = failure?.message;
-        this.announce(this.status());
-        saved(failure);
-      },
-    );
+    this.store.write({ records, watermark, discarded, inUse, bytesMax, ...ages }, (failure) => {
+      this.writes.shift();
+      if (failure !== undefined && this.failure === undefined)
+        log.error('history cannot be written', { error: failure.message });
+      if (failure === undefined && this.failure !== undefined)
+        log.info('history is writable again');
+      this.failure = failure?.message;
+      this.announce(this.status());
+      saved(failure);
+    });
   }
 
   private get nowMs(): number {
     return this.ports.clock.monotonicMs();
   }
 
+  /** The wall time by which records and keys expire. */
+  private get expiryNowMs(): number {
+    return Math.min(this.use.nowMs, this.trustedClock.nowMs());
+  }
+
   private get isInSync(): boolean {
     const status = this.store.summary();
+    const nowMs = this.trustedClock.nowMs();
     const isSame = (peer: ReplicaStatus) =>
       [...status.watermarks, ...peer.watermarks].every(
-        ({ epoch }) => getWatermark(status, epoch) === getWatermark(peer, epoch),
+        ({ epoch, untilMs }) =>
+          untilMs < nowMs || getWatermark(status, epoch) === getWatermark(peer, epoch),
       );
     return this.hasDiscoveredPeers && this.writes.length === 0 && this.peerStatuses().every(isSame);
+  }
+
+  /** Whether we have announced the record as damaged for long, and no peer has sent its copy. */
+  private isBeyondRepair(id: string): boolean {
+    return this.nowMs - (this.damagedSinceMs.get(id) ?? this.nowMs) > PEER_EXPIRY_MS;
   }
 
   private start(): void {
@@ -222,13 +213,24 @@ export class HistoryReplica {
     );
     for (const [id, { lastSeenAtMs }] of this.peers)
       if (nowMs - lastSeenAtMs > PEER_EXPIRY_MS) this.peers.delete(id);
+    this.oldUnfetched = this.exchange.countOldUnfetched(
+      this.peerStatuses(),
+      this.trustedClock.nowMs(),
+    );
     const status = this.status();
     this.damagedSinceMs = new Map(
       status.damaged!.map((id) => [id, this.damagedSinceMs.get(id) ?? nowMs]),
     );
     this.announce(status);
-    if (nowMs >= this.pruneAtMs && this.writes.length === 0)
-      this.write([], undefined, () => undefined);
+    if (nowMs >= this.pruneAtMs && this.writes.length === 0) this.prune();
+  }
+
+  private prune(): void {
+    this.pruneAtMs = this.nowMs + PRUNE_MS;
+    this.write([], undefined, (failure) => {
+      if (failure === undefined && this.store.summary().hasBacklog)
+        this.ports.clock.after(BACKLOG_PAUSE_MS, () => this.prune());
+    });
   }
 
   /**
@@ -236,13 +238,20 @@ export class HistoryReplica {
    * use since. We ignore it while its successor reports.
    */
   private acceptUse(use: UseReport): void {
+    if (use.compacts && !this.use.compacts) this.pruneAtMs = 0;
     if (use.epoch >= this.use.epoch || this.nowMs - this.use.atMs > PEER_EXPIRY_MS)
       this.use = { ...use, atMs: this.nowMs };
   }
 
   private announce(status: ReplicaStatus): void {
     const clock = this.trustedClock.report();
-    this.send(this.subjects.historyAll(), { ...status, clock, use: this.unannouncedUse });
+    const watermarks = this.exchange.announce(this.peerStatuses(), this.trustedClock.nowMs());
+    this.send(this.subjects.historyAll(), {
+      ...status,
+      ...watermarks,
+      clock,
+      use: this.unannouncedUse,
+    });
     this.unannouncedUse = undefined;
   }
 
@@ -282,10 +291,12 @@ export class HistoryReplica {
 
   private onRepair({ record }: Message<'repair'>): void {
     // Each write is announced, so peers would resend the records whose write is pending.
-    if (this.repairing.has(record.id) || !this.store.listDamaged().includes(record.id)) return;
-    this.repairing.add(record.id);
+    const ids = 'body' in record ? [record.id, qualifyId(record)] : [record.id];
+    const id = this.store.listDamaged().find((damaged) => ids.includes(damaged));
+    if (id === undefined || this.repairing.has(id)) return;
+    this.repairing.add(id);
     this.write([record], undefined, (failure) => {
-      this.ports.clock.after(FETCH_RETRY_MS, () => this.repairing.delete(record.id));
+      this.ports.clock.after(FETCH_RETRY_MS, () => this.repairing.delete(id));
       if (!failure) this.ports.log.warn('history record was repaired', { taskId: record.id });
     });
   }
@@ -307,21 +318,11 @@ export class HistoryReplica {
   private fetch(peers: readonly ReplicaStatus[]): void {
     // A page is on its way or being written, or a write has just failed.
     if (this.nowMs < this.fetchAtMs) return;
-    const status = this.store.summary();
-    const nowMs = this.trustedClock.nowMs();
-    const [missing] = peers
-      .flatMap((peer) => peer.watermarks.map((watermark) => ({ ...watermark, peer })))
-      .filter(({ epoch, upTo, untilMs }) => untilMs > nowMs && upTo > getWatermark(status, epoch))
-      .sort((a, b) => b.epoch - a.epoch);
+    const [missing] = this.exchange.listUnfetched(peers);
     if (missing === undefined) return;
-    const { epoch, peer } = missing;
+    const { epoch, from, after } = missing;
     this.fetchAtMs = this.nowMs + FETCH_RETRY_MS;
-    this.send(this.subjects.historyTo(peer.from), {
-      type: 'fetch',
-      from: this.masterId,
-      epoch,
-      after: getWatermark(status, epoch),
-    });
+    this.send(this.subjects.historyTo(from), { type: 'fetch', from: this.masterId, epoch, after });
   }
 
   private onFetch({ from, epoch, after }: Message<'fetch'>): void {
@@ -348,9 +349,8 @@ export class HistoryReplica {
     const records: HistoryRecord[] = [];
     let bytes = 0;
     for (const id of ids) {
-      // We have announced this record as damaged for long, and no peer has sent its copy. Reading
-      // it would fail the whole page and stop the replication, so we leave it out.
-      if (this.nowMs - (this.damagedSinceMs.get(id) ?? this.nowMs) > PEER_EXPIRY_MS) continue;
+      // Reading it would fail the whole page and stop the replication, so we leave it out.
+      if (this.isBeyondRepair(id)) continue;
       const record = this.store.get(id);
       // A concurrent write has removed or replaced the record.
       if (record?.epoch !== epoch) continue;
@@ -364,9 +364,10 @@ export class HistoryReplica {
   private onRecords({ after, watermark, records }: Message<'records'>): void {
     // The page answers an older fetch, and does not begin at our watermark. Storing it could leave
     // a gap below the new watermark. While a page is written, we fetch no other.
-    if (after !== getWatermark(this.store.summary(), watermark.epoch)) return;
+    if (after !== (this.exchange.getPositions().get(watermark.epoch) ?? 0)) return;
     this.fetchAtMs = Number.POSITIVE_INFINITY;
     this.write(records, watermark, (failure) => {
+      if (failure === undefined) this.exchange.onFetched(watermark, this.peerStatuses());
       this.fetchAtMs = failure === undefined ? 0 : this.nowMs + FETCH_RETRY_MS;
       this.fetch([...this.peers.values()].sort((a, b) => b.lastSeenAtMs - a.lastSeenAtMs));
     });

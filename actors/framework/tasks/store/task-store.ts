@@ -121,10 +121,10 @@ export class TaskStore {
    * its id, and it gets the qualified one. Throws NO_HISTORY only if `isStrict`.
    */
   findListed(row: Pick<ListPosition, 'id' | 'number'>, isStrict = false): Task | undefined {
-    const latest = this.findIfReadable(row.id as TaskId);
-    if (latest?.order === row.number) return latest;
-    const id = qualifyId(row) as TaskId;
-    return isStrict ? this.find(id) : this.findIfReadable(id);
+    const find = (id: string) =>
+      isStrict ? this.find(id as TaskId) : this.findIfReadable(id as TaskId);
+    const latest = find(row.id);
+    return latest?.order === row.number ? latest : find(qualifyId(row));
   }
 
   getByNumber(number: number): Task | undefined {

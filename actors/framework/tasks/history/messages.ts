@@ -1,0 +1,66 @@
+/** The messages between the replicas of the history. */
+
+import { z } from 'zod';
+import { clockReport, numberRanges } from '#protocol/agents/use-api.ts';
+import type { MasterId } from '#protocol/core/ids.ts';
+import { taskStates } from '#protocol/tasks/task-states.ts';
+
+const text = z.string();
+const number = z.number();
+const from = text.regex(/^[\w-]+$/).transform((id) => id as MasterId);
+const watermark = z.object({ epoch: number, upTo: number, untilMs: number });
+const key = z.object({
+  epoch: number,
+  serial: number,
+  id: text,
+  state: z.enum(taskStates),
+  digest: text,
+  keyUntilMs: number,
+});
+const task = key.extend({
+  number,
+  position: number,
+  endedAtMs: number,
+  array: text,
+  name: text,
+  queue: text,
+  owner: text,
+  agentId: text,
+  body: text,
+  isCompacted: z.literal(true).optional(),
+});
+export const message = z.discriminatedUnion('type', [
+  z.object({
+    type: z.literal('has'),
+    from,
+    watermarks: z.array(watermark).readonly(),
+    tasks: number,
+    compactedTasks: number.optional(),
+    /** See watermarks.ts. */
+    oldDigest: number.optional(),
+    oldUnfetched: number.optional(),
+    bytes: number,
+    writeError: text.optional(),
+    clock: clockReport.optional(),
+    use: z
+      .object({
+        epoch: number,
+        nowMs: number,
+        inUse: numberRanges,
+        compacts: z.boolean().optional(),
+      })
+      .optional(),
+    damaged: z.array(text).readonly().optional(),
+  }),
+  z.object({ type: z.literal('repair'), record: z.union([task, key]) }),
+  z.object({ type: z.literal('fetch'), from, epoch: number, after: number }),
+  z.object({
+    type: z.literal('records'),
+    after: number,
+    watermark,
+    records: z.array(z.union([task, key])),
+  }),
+]);
+export type Message<Type = string> = Extract<z.output<typeof message>, { type: Type }>;
+export type ReplicaStatus = Message<'has'>;
+export type UseReport = NonNullable<ReplicaStatus['use']>;
