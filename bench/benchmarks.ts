@@ -84,6 +84,11 @@ export const benchmarks: readonly Benchmark[] = [
     measures: 'ps, squeue and submit with short and long queues, beside the previous release',
   },
   {
+    name: 'history',
+    file: 'history/main.ts',
+    measures: 'three years of jobs: disk and sacct, beside slurmdbd and the previous release',
+  },
+  {
     name: 'requests',
     file: 'tasks/requests/main.ts',
     measures:
