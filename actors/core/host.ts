@@ -270,6 +270,7 @@ export class Host<P extends HostedPorts> {
       seek: (query, count) => history.seek(query, count),
       listEnds: (after, upTo) => history.listEnds(after, upTo),
       findNextEnd: (owner, after) => history.findNextEnd(owner, after),
+      searchCompacted: (hints, after, count) => history.searchCompacted(hints, after, count),
       columns: (after, limit) => history.columns(after, limit),
       after: (epoch, serial, limit) => history.after(epoch, serial, limit),
       write: (change, saved) =>

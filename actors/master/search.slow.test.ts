@@ -67,6 +67,7 @@ test('a query selects among live and archived tasks', () => {
     ['state:failed,running', 'runs report-broken'],
     ['state:failed,running state:TASK_RUNNING', 'runs'],
     ['agent:a1 since:1m', 'runs report-broken'],
+    ['before:1m', 'Report-done'],
     ['owner:me state:waiting', 'held large'],
     ['owner:ada', ''],
   ];
@@ -102,7 +103,7 @@ test('rows are sorted, with ties broken by newest first', () => {
 });
 
 test.each([
-  ['colour:red', 'Unknown key "colour:". Valid keys are state, role, owner, agent, since, id.'],
+  ['colour:red', 'Unknown key "colour:". Valid keys are state, role, owner, agent, since, before, id.'],
   ['constructor:x', 'Unknown key "constructor:"'],
   ['state:asleep', 'Unknown state "asleep". Valid states are failed, running'],
   ['owner:', '"owner:" needs a value.'],

@@ -92,6 +92,22 @@ export interface HistoryQuery {
   readonly limit: number;
 }
 
+/** What every match of a search has. A store may ignore any of it. */
+export interface SearchHints extends Pick<HistoryQuery, 'states' | 'owners' | 'sinceMs'> {
+  /** The task ended before this time. */
+  readonly beforeMs?: number | undefined;
+  /** The task's number, its id, its array's id, or a part of its name in any case, with `*` as a wildcard. */
+  readonly text?: string | undefined;
+  readonly queuePart?: string | undefined;
+  readonly agentPart?: string | undefined;
+}
+
+export interface SearchPage {
+  readonly rows: readonly Columns[];
+  /** The store's cursor. Undefined after the last page. */
+  readonly next?: { readonly endedAtMs: number; readonly slot: number } | undefined;
+}
+
 /**
  * Adds the records, then applies retention: tasks that ended before `oldestMs`, and the oldest
  * beyond `bytesMax`, are reduced to their key records. Key records are deleted only when they have
@@ -143,6 +159,8 @@ export interface HistoryStore {
    * before any array.
    */
   columns(after: Columns | undefined, limit: number): readonly Columns[];
+  /** Examines the next `count` compacted records, the latest ends first, and returns those that may match. */
+  searchCompacted(hints: SearchHints, after: SearchPage['next'], count: number): SearchPage;
   /** Returns the ids of the first `limit` records of the epoch after `serial`, in order. */
   after(epoch: number, serial: number, limit: number): readonly string[];
   /** Returns the ends whose numbers are above `after` and at most `upTo`, in any order. */

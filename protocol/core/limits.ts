@@ -361,6 +361,8 @@ export const limits = {
   searchCharacters: 48_000,
   /** Terms of a search query; each is tested against every task. */
   searchTerms: 16,
+  /** The matches of a search among compacted records. Those that ended earlier are omitted. */
+  compactedSearchMatches: 2_000,
   /** Expanded arrays in one search result. */
   openArrays: 50,
   /** Concurrent searches. They are time-sliced, and each may scan half a million tasks. */

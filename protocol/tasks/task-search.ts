@@ -13,7 +13,7 @@ export const searchQuery = z
   .string()
   .max(limits.searchCharacters)
   .describe(
-    'Terms that must all match: `state:failed,waiting` `role:team` (includes subroles) `owner:me` `agent:NAME` (or its id) `since:2h` `id:ID`, where a comma means "or". Any other term matches part of the name, a task number or an id',
+    'Terms that must all match: `state:failed,waiting` `role:team` (includes subroles) `owner:me` `agent:NAME` (or its id) `since:2h` `before:30d` `id:ID`, where a comma means "or". Any other term matches part of the name, a task number or an id',
   );
 
 export const searchSorts = ['age', 'name', 'state', 'role', 'owner', 'ended'] as const;
@@ -116,6 +116,11 @@ export interface SearchReply {
   readonly waitingByRole?:
     | readonly { readonly role: string; readonly waiting: number }[]
     | undefined;
+  /**
+   * Set if too many compacted records match. Those that ended before this time (ms since 1970) are
+   * neither listed nor counted; `before:` reaches them.
+   */
+  readonly omittedBeforeMs?: number | undefined;
   /** Reasons why ended tasks may be missing. */
   readonly warnings?: readonly string[];
 }

@@ -16,6 +16,8 @@ import {
   type HistorySummary,
   type ListPosition,
   qualifyId,
+  type SearchHints,
+  type SearchPage,
   type Watermark,
 } from '#actors/ports/history-store.ts';
 import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
@@ -25,6 +27,7 @@ import { Connection } from './connection.ts';
 import { ENDS_SCHEMA } from './ends.ts';
 import { listMatches, seek } from './lists.ts';
 import { COMPACTED_SCHEMA, SCHEMA } from './schema.ts';
+import { searchCompacted } from './search.ts';
 import { buildSpans, hasSpans } from './spans.ts';
 import { type ScrubStep, SqliteTables } from './tables.ts';
 
@@ -124,6 +127,10 @@ export class HistoryDatabase {
         endedAtMs,
       } as Columns;
     });
+  }
+
+  searchCompacted(hints: SearchHints, after: SearchPage['next'], count: number): SearchPage {
+    return searchCompacted(this.connection, hints, after, count);
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {

@@ -15,6 +15,8 @@ import type {
   HistoryStore,
   HistorySummary,
   ListPosition,
+  SearchHints,
+  SearchPage,
 } from '#actors/ports/history-store.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getProgramArgs } from '../../process/programs.ts';
@@ -107,6 +109,10 @@ export class SqliteHistory implements HistoryStore {
 
   columns(after: Columns | undefined, limit: number): readonly Columns[] {
     return this.read((database) => database.columns(after, limit)) ?? [];
+  }
+
+  searchCompacted(hints: SearchHints, after: SearchPage['next'], count: number): SearchPage {
+    return this.read((database) => database.searchCompacted(hints, after, count)) ?? { rows: [] };
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {

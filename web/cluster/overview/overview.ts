@@ -125,7 +125,7 @@ function MyTasks(): VNode {
   const rows = getTaskRows(result.value);
   const all =
     rows.length > 0 &&
-    html`<a class="link" href=${buildHref('tasks', '', { q: 'owner:me' })}>All ${formatNumber(result.value!.found)}</a>`;
+    html`<a class="link" href=${buildHref('tasks', '', { q: 'owner:me' })}>All ${formatNumber(result.value!.found)}${result.value!.omittedBeforeMs && '+'}</a>`;
   return html`<${Panel} title="My tasks" note=${rows.length > 1 && 'newest first'} side=${all} class="my-tasks" result=${result}>
     ${
       result.value &&

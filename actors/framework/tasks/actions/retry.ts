@@ -12,7 +12,6 @@ import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
 import { catchErrors } from '#actors/core/time-slicer.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
@@ -104,13 +103,17 @@ export function* retryBulk(
   const states =
     request.states?.filter(isFinal) ?? finalTaskStates.filter((state) => state !== 'TASK_FINISHED');
   const limit = limits.retriesPerRequest;
-  const found = yield* selectPage(taskStore, { ...request, states, order: 'oldest', limit });
+  // Compacted tasks cannot be retried, and years of them would exceed the limit. Those that the request
+  // names are selected all the same, so that the caller learns why nothing runs.
+  const onlyFull = (array ?? request.numbers ?? request.idPrefix) === undefined;
+  const query = { ...request, states, order: 'oldest', limit, onlyFull } as const;
+  const found = yield* selectPage(taskStore, query);
   const count = found.length;
   validateRetryCount(count);
   if (array === undefined) {
     const targets: RetryTarget[] = [];
-    for (const [at, { id }] of found.entries()) {
-      const task = taskStore.find(id as TaskId);
+    for (const [at, row] of found.entries()) {
+      const task = taskStore.findListed(row, true);
       // The selection spans several turns, so a task may have left the history since it matched.
       if (task && isRetryCandidate(taskStore, task, request)) targets.push({ task, count: 1 });
       if (at % READS_PER_STEP === READS_PER_STEP - 1) yield;
@@ -118,7 +121,7 @@ export function* retryBulk(
     retryEach(deps, request, targets, respond);
   } else if (dryRun || count === 0) respond({ count, taskIds: [] });
   else {
-    const elements = found.map(({ id }) => id.slice(array.length + 1)).join(',');
+    const elements = found.map(({ id }) => id.split('_').at(-1)).join(',');
     retryTask(
       deps,
       findTask(taskStore, array),

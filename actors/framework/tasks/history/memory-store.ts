@@ -16,6 +16,7 @@ import {
   type ListPosition,
   parseQualifiedId,
   qualifyId,
+  type SearchPage,
   type TaskRecord,
   type Watermark,
 } from '#actors/ports/history-store.ts';
@@ -73,6 +74,11 @@ export class MemoryHistory implements HistoryStore {
       .sort(compare)
       .slice(0, limit)
       .map(({ epoch, serial, digest, keyUntilMs, body, ...columns }) => columns);
+  }
+
+  /** This store is small enough for one page. */
+  searchCompacted(): SearchPage {
+    return { rows: this.tables.list('compacted').toSorted((a, b) => b.endedAtMs - a.endedAtMs) };
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {

@@ -6,7 +6,6 @@
 import { forEachInSteps } from '#actors/core/time-slicer.ts';
 import type { Columns } from '#actors/ports/history-store.ts';
 import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
-import type { TaskId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
@@ -138,7 +137,7 @@ export function* retryMatches(
    */
   const selected: { row: Columns; ended?: readonly Columns[] }[] = [];
   yield* forEachInSteps(matches, (row) => {
-    const matched = elements.get(row.id);
+    const matched = elements.get(row.number);
     const ended = matched?.elements.filter(isSelected) ?? [];
     const isWhole =
       isSelected(row) &&
@@ -151,9 +150,9 @@ export function* retryMatches(
   validateRetryCount(selected.length);
   const targets: RetryTarget[] = [];
   for (const { row, ended } of selected.sort((a, b) => a.row.number - b.row.number)) {
-    const task = taskStore.find(row.id as TaskId);
-    // The search's index may still list a task that the history has pruned.
-    if (task !== undefined && isRetryCandidate(taskStore, task, request))
+    const task = taskStore.findListed(row, true);
+    // The search's index may still list a task that the history has pruned or compacted.
+    if (task !== undefined && !task.isCompacted && isRetryCandidate(taskStore, task, request))
       targets.push({
         task,
         count: ended?.length ?? task.array?.unsuccessful.size ?? 1,

@@ -1,6 +1,7 @@
 /**
- * An in-memory search index of the archived tasks, kept while searches are active. Counting and
- * sorting 100,000 rows on disk would be too slow for search-as-you-type.
+ * An in-memory search index of the history's full records, kept while searches are active. Counting and
+ * sorting 100,000 rows on disk would be too slow for search-as-you-type. The years of compacted
+ * records stay on disk; see compacted-matches.ts.
  */
 
 import type { Clock } from '#actors/ports/actor.ts';
@@ -10,6 +11,7 @@ import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';
 import type { TaskStore } from '../store/task-store.ts';
+import { CompactedMatches } from './compacted-matches.ts';
 
 const PAGE_SIZE = 500;
 /**
@@ -26,6 +28,8 @@ export interface HistorySnapshot {
   /** Tasks and elements, but no arrays. Append-only. */
   readonly tasks: readonly Columns[];
   readonly arrays: readonly Columns[];
+  /** Each snapshot has its own cache, because a record that leaves the index must appear there. */
+  readonly compacted: CompactedMatches;
 }
 
 export class HistoryIndex {
@@ -50,7 +54,7 @@ export class HistoryIndex {
       let reads = 0;
       this.current === undefined || (reads < PAGES_PER_SEARCH && this.isStale);
     ) {
-      this.next ??= new IndexLoader(this.taskStore);
+      this.next ??= new IndexLoader(this.taskStore, this.clock);
       if (this.next.readPage()) {
         [this.current, this.next] = [this.next, undefined];
         this.readAtMs = this.clock.monotonicMs();
@@ -72,10 +76,11 @@ export class HistoryIndex {
 
   private get isStale(): boolean {
     const { tasks, arrays } = this.current!;
+    const { tasks: all = 0, compactedTasks = 0 } = this.taskStore.archived?.history.summary() ?? {};
     return (
       this.next !== undefined ||
       (this.clock.monotonicMs() - this.readAtMs > REBUILD_INTERVAL_MS &&
-        tasks.length + arrays.length !== (this.taskStore.archived?.history.summary().tasks ?? 0))
+        tasks.length + arrays.length !== all - compactedTasks)
     );
   }
 }
@@ -83,6 +88,7 @@ export class HistoryIndex {
 class IndexLoader implements HistorySnapshot {
   readonly tasks: Columns[] = [];
   readonly arrays: Columns[] = [];
+  readonly compacted: CompactedMatches;
   private readonly taskStore: TaskStore;
   /**
    * During loading: the tasks archived since it began, which the remaining pages may contain again.
@@ -92,7 +98,8 @@ class IndexLoader implements HistorySnapshot {
   private readonly arrayIds = new Set<string>();
   private last: Columns | undefined;
 
-  constructor(taskStore: TaskStore) {
+  constructor(taskStore: TaskStore, clock: Clock) {
+    this.compacted = new CompactedMatches(taskStore, clock);
     this.taskStore = taskStore;
   }
 
@@ -107,7 +114,7 @@ class IndexLoader implements HistorySnapshot {
     const read = taskStore.archived?.history.columns(this.last, PAGE_SIZE) ?? [];
     for (const task of read) {
       if (task.array !== '') arrayIds.add(task.array);
-      if (taskStore.get(task.id as TaskId) === undefined && !this.added!.has(task.id))
+      if (taskStore.get(task.id as TaskId)?.order !== task.number && !this.added!.has(task.id))
         (arrayIds.has(task.id) ? this.arrays : this.tasks).push(task);
     }
     this.last = read.at(-1);

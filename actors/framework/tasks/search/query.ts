@@ -1,6 +1,12 @@
 /** Turns a search query or a filter into a predicate over rows. */
 
-import type { Columns, HistoryQuery } from '#actors/ports/history-store.ts';
+import {
+  type Columns,
+  type HistoryQuery,
+  parseQualifiedId,
+  qualifyId,
+  type SearchHints,
+} from '#actors/ports/history-store.ts';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -25,6 +31,10 @@ export interface Query {
    */
   readonly states: ReadonlySet<TaskState> | undefined;
   readonly matches: Predicate;
+  /** What every match has, so that the history can skip most other records. */
+  readonly hints?: SearchHints;
+  /** The values of `id:`. */
+  readonly ids?: readonly string[] | undefined;
   /** Matches that are counted, but not found. Unlike `matches`, it may read a task's record. */
   readonly isOmitted?: Predicate;
 }
@@ -37,20 +47,26 @@ const UNITS_MS: Readonly<Record<string, number>> = {
   w: 604_800_000,
 };
 
-/** For each key, builds a predicate that matches any of the values. */
-const keys = new Map<string, (values: readonly string[], context: QueryContext) => Predicate>([
+/** A term of a query. The predicate alone decides what matches. */
+type Condition = Pick<Query, 'matches' | 'hints' | 'ids'>;
+
+const getOnly = (values: readonly string[]) => (values.length === 1 ? values[0] : undefined);
+
+/** For each key, builds a condition that matches any of the values. */
+const keys = new Map<string, (values: readonly string[], context: QueryContext) => Condition>([
   [
     'role',
     (values) => {
       const roles = values.map((value) => normalizeRole(value.replace(/\/$/, '')));
-      return ({ queue }) => roles.some((role) => isInRole(queue, role));
+      const matches: Predicate = ({ queue }) => roles.some((role) => isInRole(queue, role));
+      return { matches, hints: { queuePart: getOnly(roles) } };
     },
   ],
   [
     'owner',
     (values, { me }) => {
-      const owners = new Set(values.map((value) => (value === 'me' ? me : value)));
-      return ({ owner }) => owners.has(owner);
+      const owners = values.map((value) => (value === 'me' ? me : value));
+      return { matches: ({ owner }) => owners.includes(owner), hints: { owners } };
     },
   ],
   [
@@ -58,24 +74,39 @@ const keys = new Map<string, (values: readonly string[], context: QueryContext) 
     (values) => {
       const verdicts = new Map<string, boolean>();
       const isMatch = (id: string) => values.includes(id) || values.includes(getAgentName(id));
-      return ({ agentId }) => {
+      const matches: Predicate = ({ agentId }) => {
         if (!verdicts.has(agentId)) verdicts.set(agentId, isMatch(agentId));
         return verdicts.get(agentId)!;
       };
+      return { matches, hints: { agentPart: getOnly(values) } };
     },
   ],
   [
     'since',
     (values, { nowMs }) => {
-      const sinceMs = Math.min(...values.map((value) => parseSince(value, nowMs)));
-      return ({ endedAtMs }) => endedAtMs >= sinceMs;
+      const sinceMs = Math.min(...values.map((value) => nowMs - parseAge('since', value)));
+      return { matches: ({ endedAtMs }) => endedAtMs >= sinceMs, hints: { sinceMs } };
+    },
+  ],
+  [
+    'before',
+    (values, { nowMs }) => {
+      const beforeMs = Math.max(...values.map((value) => nowMs - parseAge('before', value)));
+      return { matches: ({ endedAtMs }) => endedAtMs < beforeMs, hints: { beforeMs } };
     },
   ],
   [
     'id',
     (values) => {
       const ids = new Set(values);
-      return ({ id, array }) => ids.has(id) || ids.has(array);
+      // An old task whose idempotency key has been reused is shown under its qualified id.
+      const numbers = new Set(values.map((value) => parseQualifiedId(value)?.number));
+      const has = (id: string, number: number) =>
+        ids.has(id) || (numbers.has(number) && ids.has(qualifyId({ id, number })));
+      return {
+        matches: ({ id, array, number }) => has(id, number) || has(array, number),
+        ids: values,
+      };
     },
   ],
 ]);
@@ -86,25 +117,32 @@ export function parseQuery(text: string, context: QueryContext): Query {
   if (terms.length > limits.searchTerms)
     throw createQueryError(`A search can have at most ${limits.searchTerms} terms.`);
   let states: ReadonlySet<TaskState> | undefined;
-  const predicates: Predicate[] = [];
+  const conditions: Condition[] = [];
   for (const term of terms) {
     const colon = term.indexOf(':');
     if (colon < 0) {
-      predicates.push(matchText(term));
+      conditions.push(matchText(term));
       continue;
     }
     const key = term.slice(0, colon).toLowerCase();
-    const buildPredicate = keys.get(key);
-    if (buildPredicate === undefined && key !== 'state')
+    const buildCondition = keys.get(key);
+    if (buildCondition === undefined && key !== 'state')
       throw createQueryError(
         `Unknown key "${key}:". Valid keys are state, ${[...keys.keys()].join(', ')}.`,
       );
     const values = parseValues(key, term.slice(colon + 1));
-    if (buildPredicate !== undefined) predicates.push(buildPredicate(values, context));
+    if (buildCondition !== undefined) conditions.push(buildCondition(values, context));
     else
       states = new Set(values.flatMap(parseStates).filter((state) => states?.has(state) ?? true));
   }
-  return { terms, states, matches: (row) => predicates.every((matches) => matches(row)) };
+  return {
+    terms,
+    states,
+    matches: (row) => conditions.every(({ matches }) => matches(row)),
+    // All conditions must hold, so it does not matter which of two gives a hint.
+    hints: Object.assign({}, ...conditions.map(({ hints }) => hints)),
+    ids: conditions.find(({ ids }) => ids)?.ids,
+  };
 }
 
 /** A filter that names an array also matches that array, which stands for its uncreated elements. */
@@ -138,10 +176,11 @@ function parseStates(value: string): readonly TaskState[] {
   throw createQueryError(`Unknown state "${value}". Valid states are ${known.join(', ')}.`);
 }
 
-function parseSince(value: string, nowMs: number): number {
+/** Returns milliseconds. */
+function parseAge(key: string, value: string): number {
   const [, count, unit] = /^(\d{1,9}(?:\.\d+)?)([smhdw])$/.exec(value) ?? [];
-  if (unit === undefined) throw createQueryError(`"since:" takes 30m, 2h or 7d, not "${value}".`);
-  return nowMs - Number(count) * UNITS_MS[unit]!;
+  if (unit === undefined) throw createQueryError(`"${key}:" takes 30m, 2h or 7d, not "${value}".`);
+  return Number(count) * UNITS_MS[unit]!;
 }
 
 function isInRole(queue: string, role: string): boolean {
@@ -152,17 +191,18 @@ function isInRole(queue: string, role: string): boolean {
  * Matches a name substring (`*` is a wildcard), a task number or a complete id. Partial ids would
  * match unrelated tasks by chance.
  */
-function matchText(term: string): Predicate {
+function matchText(term: string): Condition {
   const pieces = term
     .toLowerCase()
     .split('*')
     .filter((piece) => piece !== '');
   const number = /^\d+$/.test(term) ? Number(term) : undefined;
-  return (row) =>
+  const matches: Predicate = (row) =>
     row.number === number ||
     row.id === term ||
     row.array === term ||
     hasInOrder(row.name.toLowerCase(), pieces);
+  return { matches, hints: { text: term } };
 }
 
 function hasInOrder(name: string, pieces: readonly string[]): boolean {

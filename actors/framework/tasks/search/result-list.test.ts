@@ -42,7 +42,7 @@ test.each([
   const request = searchRequest.parse({ sort });
   const { result: list, count } = finish(ResultList.of(result, request));
   expect(count).toBeGreaterThan(4);
-  expect(finish(list.window({ ...request, limit: tasks.length })).result.ids).toEqual(
-    tasks.toSorted(compare).map(({ id }) => id),
+  expect(finish(list.window({ ...request, limit: tasks.length }, [])).result.page).toEqual(
+    tasks.toSorted(compare),
   );
 });

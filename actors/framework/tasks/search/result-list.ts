@@ -28,8 +28,8 @@ export class ResultList {
   size: number;
   private readonly rows: readonly Columns[];
   private readonly newest: number;
-  private readonly arrays = new Map<string, { readonly row: number; elements: Columns[] }>();
-  private readonly sortedArrays = new Set<string>();
+  private readonly arrays = new Map<number, { readonly row: number; elements: Columns[] }>();
+  private readonly sortedArrays = new Set<number>();
   private readonly order: Order;
   private readonly fingerprint: Fingerprint;
 
@@ -37,10 +37,10 @@ export class ResultList {
     const rows = yield* sortRows(order.sort, result.matches);
     if (order.reverse) rows.reverse();
     const list = new ResultList(rows, result, order);
-    yield* forEachInSteps(rows, ({ id }, row) => {
-      const elements = result.elements.get(id)?.elements;
+    yield* forEachInSteps(rows, ({ number }, row) => {
+      const elements = result.elements.get(number)?.elements;
       if (elements === undefined) return;
-      list.arrays.set(id, { row, elements });
+      list.arrays.set(number, { row, elements });
       list.size += elements.length;
     });
     return list;
@@ -65,40 +65,42 @@ export class ResultList {
     return { newRows };
   }
 
-  elementCount(arrayId: string): number {
-    return this.arrays.get(arrayId)?.elements.length ?? 0;
+  elementCount(arrayNumber: number): number {
+    return this.arrays.get(arrayNumber)?.elements.length ?? 0;
   }
 
   /**
-   * Returns the task ids of one page. An expanded array is followed by its elements, those that
-   * need attention first.
+   * Returns the rows of one page. The arrays with `openNumbers` are followed by their elements, those
+   * that need attention first.
    */
-  *window(request: SearchRequest): Steps<{ ids: readonly string[]; rowCount: number }> {
-    const { offset, limit } = request;
-    const open = [...new Set(request.open)].filter((id) => this.arrays.has(id));
+  *window(
+    { offset, limit }: SearchRequest,
+    openNumbers: readonly number[],
+  ): Steps<{ page: readonly Columns[]; rowCount: number }> {
+    const open = [...new Set(openNumbers)].filter((number) => this.arrays.has(number));
     open.sort((a, b) => this.arrays.get(a)!.row - this.arrays.get(b)!.row);
-    const ids: string[] = [];
+    const page: Columns[] = [];
     let rowCount = 0;
-    const append = (count: number, idAt: (index: number) => string) => {
-      for (let at = Math.max(0, offset - rowCount); at < count && ids.length < limit; at++)
-        ids.push(idAt(at));
+    const append = (count: number, rowAt: (index: number) => Columns) => {
+      for (let at = Math.max(0, offset - rowCount); at < count && page.length < limit; at++)
+        page.push(rowAt(at));
       rowCount += count;
     };
     let from = 0;
-    for (const id of open) {
-      const array = this.arrays.get(id)!;
-      if (!this.sortedArrays.has(id))
+    for (const number of open) {
+      const array = this.arrays.get(number)!;
+      if (!this.sortedArrays.has(number))
         array.elements = yield* mergeSort(
           array.elements,
           (a, b) => getStateRank(a) - getStateRank(b) || a.position - b.position,
         );
-      this.sortedArrays.add(id);
-      append(array.row + 1 - from, (at) => this.rows[from + at]!.id);
-      append(array.elements.length, (at) => array.elements[at]!.id);
+      this.sortedArrays.add(number);
+      append(array.row + 1 - from, (at) => this.rows[from + at]!);
+      append(array.elements.length, (at) => array.elements[at]!);
       from = array.row + 1;
     }
-    append(this.rows.length - from, (at) => this.rows[from + at]!.id);
-    return { ids, rowCount };
+    append(this.rows.length - from, (at) => this.rows[from + at]!);
+    return { page, rowCount };
   }
 }
 

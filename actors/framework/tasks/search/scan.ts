@@ -8,6 +8,7 @@ import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import { countUncreated } from '../model/array-progress.ts';
 import type { Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';
+import type { CompactedRows } from './compacted-matches.ts';
 import { Fingerprint, getStateRank } from './fingerprint.ts';
 import type { HistorySnapshot } from './history-index.ts';
 import type { LiveSnapshot } from './live-index.ts';
@@ -27,28 +28,32 @@ export class ScanResult {
   /** The matching tasks and the arrays with matching elements, unordered. */
   readonly matches: Columns[] = [];
   readonly fingerprint = new Fingerprint();
-  /** The matching elements, by array id. */
-  readonly elements = new Map<string, MatchedElements>();
+  /** The matching elements, by their array's number. Arrays of different weeks may share an id. */
+  readonly elements = new Map<number, MatchedElements>();
   readonly counts = { failed: 0, running: 0, waiting: 0, killed: 0, finished: 0 };
   /** `counts.waiting` by role, excluding subroles. */
   readonly waiting = new Map<string, number>();
   count = 0;
   /** The highest task number in `matches`. */
   newest = 0;
+  /** See `CompactedRows`. */
+  omittedBeforeMs: number | undefined;
   private readonly query: Query;
 
   constructor(query: Query) {
     this.query = query;
   }
 
-  /** Adds the matches among tasks and elements. Ignores rows appended after the first step. */
+  /** Adds the matches among tasks and elements. */
   *addTasks(rows: readonly Columns[]): Steps<void> {
     const { matches, states, isOmitted } = this.query;
     for (let at = 0, { length } = rows; at < length; at++) {
       if (at % ROWS_PER_STEP === 0) yield;
       const row = rows[at]!;
-      if (!matches(row)) continue;
-      if (row.array !== '') this.addElement(row);
+      // No column marks an array, so one whose elements are compacted arrives among the tasks.
+      if (row.array === '' && this.elements.has(row.number)) this.addArray(row);
+      else if (!matches(row)) continue;
+      else if (row.array !== '') this.addElement(row);
       else if (isOmitted === undefined || states?.has(row.state) === false) this.addTask(row);
       else {
         if (isOmitted(row)) this.counts[groupOfState[row.state]] += 1;
@@ -61,8 +66,8 @@ export class ScanResult {
 
   /** Must be called after the array's elements were added. `live` is the array in the task store. */
   addArray(array: Columns, live?: Task): void {
-    const { id, state } = array;
-    const matched = this.getElements(id);
+    const { number, state } = array;
+    const matched = this.getElements(number);
     let isFound = matched.elements.length > 0;
     if (this.query.matches(array)) {
       const uncreated = live === undefined || isFinal(state) ? 0 : countUncreated(live.array!);
@@ -88,7 +93,7 @@ export class ScanResult {
   }
 
   private addElement(element: Columns): void {
-    const matched = this.getElements(element.array);
+    const matched = this.getElements(element.number);
     matched.groups.add(groupOfState[element.state]);
     if (this.countAs(element.state, 1, element)) {
       matched.elements.push(element);
@@ -112,14 +117,14 @@ export class ScanResult {
     return true;
   }
 
-  private getElements(arrayId: string): MatchedElements {
-    if (!this.elements.has(arrayId))
-      this.elements.set(arrayId, {
+  private getElements(number: number): MatchedElements {
+    if (!this.elements.has(number))
+      this.elements.set(number, {
         elements: [],
         groups: new Set(),
         hasAllUnsuccessful: true,
       });
-    return this.elements.get(arrayId)!;
+    return this.elements.get(number)!;
   }
 }
 
@@ -130,13 +135,34 @@ export class ScanResult {
 export function* scan(
   live: LiveSnapshot,
   archived: HistorySnapshot,
+  compacted: CompactedRows | undefined,
   query: Query,
 ): Steps<ScanResult> {
-  const archivedArrays = [...archived.arrays];
+  const [archivedTasks, archivedArrays] = [[...archived.tasks], [...archived.arrays]];
   const found = new ScanResult(query);
-  yield* found.addTasks(archived.tasks);
+  found.omittedBeforeMs = compacted?.omittedBeforeMs;
+  // The index still has the records that were compacted after it was loaded.
+  const indexed = [archivedTasks, archivedArrays, live.tasks, live.arrays.map(toColumns)];
+  const older = yield* subtract(compacted?.rows ?? [], indexed);
+  yield* found.addTasks(older.filter(({ array }) => array !== ''));
+  yield* found.addTasks(archivedTasks);
   yield* found.addTasks(live.tasks);
+  yield* found.addTasks(older.filter(({ array }) => array === ''));
   yield* forEachInSteps(archivedArrays, (array) => found.addArray(array));
   yield* forEachInSteps(live.arrays, (array) => found.addArray(toColumns(array), array));
   return found;
+}
+
+/** Returns the rows that are in none of the lists, each once. */
+function* subtract(
+  rows: readonly Columns[],
+  lists: readonly (readonly Columns[])[],
+): Steps<Columns[]> {
+  if (rows.length === 0) return [];
+  const byNumber = new Map<number, Map<string, Columns>>();
+  for (const row of rows)
+    byNumber.set(row.number, (byNumber.get(row.number) ?? new Map()).set(row.id, row));
+  for (const list of lists)
+    yield* forEachInSteps(list, ({ number, id }) => byNumber.get(number)?.delete(id));
+  return [...byNumber.values()].flatMap((byId) => [...byId.values()]);
 }

@@ -29,7 +29,7 @@ const COUNTS_TTL_MS = 1_000;
 const IDLE_TIMEOUT_MS = 300_000;
 
 type Refuse = (error: MesozooError) => void;
-type Tally = Pick<SearchReply, 'counts' | 'found' | 'changed' | 'without'>;
+type Tally = Pick<SearchReply, 'counts' | 'found' | 'changed' | 'without' | 'omittedBeforeMs'>;
 
 interface CachedList {
   /** The cache key: caller, query and sort order. */
@@ -78,7 +78,7 @@ export class SearchService {
     this.run(caller, this.replyTo(request, { ...query, isOmitted }, caller), respond, refuse);
   }
 
-  /** Runs an action on the tasks that match a query, including archived ones. Fails like a search. */
+  /** Runs an action on the tasks that match a query, except compacted ones. Fails like a search. */
   act(
     caller: Caller,
     query: Query,
@@ -98,7 +98,7 @@ export class SearchService {
 
   private isOfService(row: Columns): boolean {
     if (!this.serviceVerdicts.has(row)) {
-      const task = this.deps.taskStore.findIfReadable(row.id as TaskId);
+      const task = this.deps.taskStore.findListed(row);
       this.serviceVerdicts.set(row, (task && findServiceName(task.request)) !== undefined);
     }
     return this.serviceVerdicts.get(row)!;
@@ -123,34 +123,51 @@ export class SearchService {
     });
   }
 
-  private *scan(query: Query): Steps<ScanResult> {
+  /** Includes compacted records only with `me`, the caller's name. */
+  private *scan(query: Query, me?: string): Steps<ScanResult> {
     for (;;) {
       const historyIndex = yield* this.historyIndex.read();
+      const compacted =
+        me === undefined ? undefined : yield* historyIndex.compacted.find(query, me);
       const liveIndex = yield* this.liveIndex.read();
       // The history's index may have been rebuilt while we read the live one. Tasks that are
       // archived from then on are added only to the new index, and we would miss them. So we start
       // again.
       if (this.historyIndex.isNewest(historyIndex))
-        return yield* scan(liveIndex, historyIndex, query);
+        return yield* scan(liveIndex, historyIndex, compacted, query);
     }
   }
 
   private *replyTo(request: SearchRequest, query: Query, caller: Caller): Steps<SearchReply> {
     if (request.limit === 0) {
-      const { counts, count, matches, waiting } = yield* this.scan(query);
+      const { counts, count, matches, waiting, omittedBeforeMs } = yield* this.scan(
+        query,
+        caller.name,
+      );
       const waitingByRole = request.byRole ? sumByRole(waiting) : undefined;
-      return { counts, found: count, rowCount: matches.length, rows: [], waitingByRole };
+      return {
+        counts,
+        found: count,
+        rowCount: matches.length,
+        rows: [],
+        waitingByRole,
+        omittedBeforeMs,
+      };
     }
     const [listId, { list, tally }] = yield* this.listFor(request, query, caller.name);
-    const { ids, rowCount } = yield* list.window(request);
+    const { taskStore } = this.deps;
+    const open = request.open.flatMap((id) => taskStore.findIfReadable(id as TaskId)?.order ?? []);
+    const { page, rowCount } = yield* list.window(request, open);
     const builder = new RowBuilder({ ...this.deps, caller });
     const rows: SearchReply['rows'][number][] = [];
-    for (const taskId of ids) {
+    for (const row of page) {
       // The list is a snapshot, so the history may have pruned the task since. Its row stays, so
       // that the other rows keep their offsets.
-      const task = this.deps.taskStore.findIfReadable(taskId as TaskId);
+      const task = taskStore.findListed(row);
       rows.push(
-        task ? builder.buildRow(task, list.elementCount(taskId)) : { taskId, pruned: true },
+        task
+          ? builder.buildRow(task, list.elementCount(row.number))
+          : { taskId: row.id, pruned: true },
       );
       yield;
     }
@@ -166,17 +183,18 @@ export class SearchService {
       this.cache(listId, cached);
       if (clock.monotonicMs() - cached.countedAtMs >= COUNTS_TTL_MS) {
         cached.countedAtMs = clock.monotonicMs();
-        const found = yield* this.scan(query);
+        const found = yield* this.scan(query, me);
         const changed = yield* cached.list.diff(found);
         cached.tally = { ...cached.tally, counts: found.counts, found: found.count, changed };
       }
       return [listId, cached];
     }
     this.lists.delete(listId);
-    const found = yield* this.scan(query);
+    const found = yield* this.scan(query, me);
     const list = yield* ResultList.of(found, request);
     const without = found.count === 0 ? yield* this.suggestTermToDrop(query, me) : undefined;
-    const tally = { counts: found.counts, found: found.count, without };
+    const { counts, count, omittedBeforeMs } = found;
+    const tally = { counts, found: count, without, omittedBeforeMs };
     const entry = { cacheKey, list, tally, countedAtMs: clock.monotonicMs() };
     const id = generateId('list', random);
     this.cache(id, entry);
@@ -188,7 +206,7 @@ export class SearchService {
     // Each candidate costs a scan, so try only the most recently typed terms.
     for (const word of terms.slice(-3)) {
       const others = terms.filter((other) => other !== word).join(' ');
-      const { count } = yield* this.scan(this.parse(others, me));
+      const { count } = yield* this.scan(this.parse(others, me), me);
       if (count > (best?.found ?? 0)) best = { word, found: count };
     }
     return best;

@@ -8,7 +8,7 @@ import { formatNumber, pluralize } from '../../components/format.ts';
 import { StatusIcon } from '../../components/status-icon.ts';
 import { buildHref, setQuery } from '../../navigation/route.ts';
 import { iconsByGroup } from '../states.ts';
-import { getStateGroups, hasTerm, toggleGroup, toggleTerm } from './search-text.ts';
+import { getStateGroups, hasTerm, toggleGroup, toggleTerm, toOlderQuery } from './search-text.ts';
 import type { ListPage } from './use-list.ts';
 
 const MINE = 'owner:me';
@@ -35,6 +35,7 @@ export function SearchBar({ text, page, error, renew, enterList }: SearchBarProp
     aria-pressed=${groups.includes(group)} onClick=${() => setQuery({ q: toggleGroup(text, group) })}>
     <${StatusIcon} kind=${iconsByGroup[group]} />${group} <small>${page && formatNumber(page.counts[group])}</small>
   </button>`;
+  const older = page?.omittedBeforeMs && toOlderQuery(text, Date.now() - page.omittedBeforeMs);
   const { newRows } = page?.changed ?? {};
   return html`<div class="task-search">
       <input class="field" type="search" aria-label="Search tasks" value=${text} onInput=${type} onKeyDown=${leave}
@@ -57,6 +58,7 @@ export function SearchBar({ text, page, error, renew, enterList }: SearchBarProp
         }
         <span role="alert" class="failed">${isInvalid && error.message}</span>
         ${!isInvalid && page && html`<span>${pluralize(page.found, 'task')} in ${pluralize(page.rowCount, 'row')}</span>`}
+        ${older && html`<a class="link" href=${buildHref('tasks', '', { q: older })}>Older matches</a>`}
       </p>
     </div>`;
 }

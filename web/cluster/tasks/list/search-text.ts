@@ -46,7 +46,15 @@ export function toggleTerm(text: string, term: string): string {
  * `role:`.
  */
 export function dropIncompleteTerm(text: string): string {
-  return splitTerms(text.replace(/(^|\s)(state|role|owner|agent|since|id):$/i, '')).join(' ');
+  return splitTerms(text.replace(/(^|\s)(state|role|owner|agent|since|before|id):$/i, '')).join(
+    ' ',
+  );
+}
+
+/** Returns the search for the matches that ended at least `ageMs` ago. It may repeat a few later ones. */
+export function toOlderQuery(text: string, ageMs: number): string {
+  const others = splitTerms(text).filter((term) => !/^before:/i.test(term));
+  return [...others, `before:${Math.max(0, Math.floor(ageMs / 1000))}s`].join(' ');
 }
 
 /** All matches, or a set of task ids. */
