@@ -40,6 +40,7 @@ const selector = z.strictObject({
 export const muteRecord = z.object({
   code: z.string(),
   object: z.string().optional(),
+  fromMs: z.number(),
   untilMs: z.number(),
 });
 export type Mute = z.output<typeof muteRecord>;

@@ -265,6 +265,14 @@ describe('a mute', () => {
     expect(world.changes).toEqual(['+a', '+a +b']);
   });
 
+  test('that was set by a clock far ahead ends when the clock is corrected', () => {
+    world.clock.wallOffsetMs += 1e11;
+    world.call('alert.mute', { code: 'DISK_FILLING', seconds: 600 });
+    world.clock.wallOffsetMs -= 1e11;
+    world.run(60, [disk('a')]);
+    expect(world.changes).toEqual(['+a']);
+  });
+
   test('covers only its object, and can be ended', () => {
     world.call('alert.mute', { code: 'DISK_FILLING', object: 'a', seconds: 9999 });
     world.run(60, [disk('a'), disk('b')]);

@@ -30,8 +30,10 @@ const SETTLE_MS = 45_000;
 /** After the webhook has failed for this long, the heartbeat stops. */
 const WEBHOOK_OUTAGE_MS_MAX = 3_600_000;
 const MUTES_MAX = 200;
+/** By this much, our clock may be behind the one by which a mute was set. */
+const MUTE_SKEW_MS = 86_400_000;
 
-type Selector = Omit<Mute, 'untilMs'>;
+type Selector = Pick<Mute, 'code' | 'object'>;
 
 export interface AlertsDeps extends Omit<ReceiverDeps, 'records'> {
   readonly random: Random;
@@ -197,7 +199,10 @@ export class Alerts {
 
   private listMutes(): Mute[] {
     const nowMs = this.deps.clock.wallMs();
-    return this.mutes.filter(({ untilMs }) => untilMs > nowMs);
+    // A mute that was set while the clock was years ahead must not last for those years.
+    return this.mutes.filter(
+      ({ fromMs, untilMs }) => fromMs - MUTE_SKEW_MS < nowMs && nowMs < untilMs,
+    );
   }
 
   private getMutedUntilMs(problem: Problem): number | undefined {
@@ -213,7 +218,8 @@ export class Alerts {
         'BAD_REQUEST',
         `the cluster has its limit of ${MUTES_MAX} mutes: end some with "mesozoo status unmute CODE"`,
       );
-    const mute = { code, object, untilMs: Math.round(clock.wallMs() + seconds * 1000) };
+    const fromMs = clock.wallMs();
+    const mute = { code, object, fromMs, untilMs: Math.round(fromMs + seconds * 1000) };
     this.mutes = [...others, mute];
     this.records.put('mutes', this.mutes);
     return { ...mute, matches: problems.listAll().filter((one) => covers(mute, one)).length };
