@@ -19,6 +19,7 @@ import { type CoordNode, makeCoordNode } from './nodes/coord.ts';
 import { placeOnHosts } from './nodes/hosts.ts';
 import type { ClusterNode } from './nodes/node.ts';
 import { LogOracle } from './oracles/log-oracle.ts';
+import { AlertWorkload } from './workload/alerts/webhook.ts';
 import { BackfillWorkload } from './workload/backfill.ts';
 import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
@@ -165,6 +166,7 @@ export class Cluster {
   private addWorkloadsWithOwnMasters(): void {
     const { world, logOracle, profile } = this;
     if (profile.backfill) this.tasks = this.add(new BackfillWorkload(world, logOracle, profile));
+    if (profile.alerts) this.add(new AlertWorkload(world, logOracle, profile));
     if (profile.fullQueue) this.add(new FullQueueWorkload(world, logOracle, profile));
     if (profile.publishes) this.add(new PublishWorkload(world, logOracle, profile));
     if (profile.preemption) this.add(new PreemptionWorkload(world, logOracle, profile));

@@ -53,6 +53,7 @@ export type CheckerName =
   /** A master keeps asking an agent to register while it lacks a confirmation or a current report. */
   | 'registration-completes'
   | 'host-stays-listed'
+  | 'problem-posted'
   | 'unprepared-host-known'
   /** An agent leaves a NATS server without a route to the leader before its tasks are unreachable. */
   | 'agent-finds-leader'

@@ -87,6 +87,8 @@ export interface Profile {
   readonly lending?: 'timed' | 'untimed';
   /** Adds masters and agents of its own, with large services beside a full batch queue. */
   readonly fullQueue?: boolean;
+  /** Adds masters of its own, a host that goes down, and a webhook. */
+  readonly alerts?: boolean;
   /** Starts at the oldest cluster version, and finalizes the upgrade at a random time. */
   readonly upgrade?: boolean;
   /** Adds masters of its own, and publishes task requests. With `masterFaults`, NATS stays up. */
@@ -139,6 +141,7 @@ export type ProfileName =
   | 'poison'
   | 'schedulers'
   | 'routes'
+  | 'alerts'
   | 'power'
   | 'wipes'
   | 'duel'

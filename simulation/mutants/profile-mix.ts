@@ -33,6 +33,7 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
   [/^actors\/(client\/watches|coord\/api\/nats)\//, ({ clientLoad }) => clientLoad === 'busy'],
   [/^actors\/client\/recipes\//, ({ locks }) => Boolean(locks)],
   [/^actors\/master\/submissions\//, ({ publishes }) => Boolean(publishes)],
+  [/^actors\/master\/alerts\//, ({ alerts }) => Boolean(alerts)],
   [/^actors\/master\/operators\//, ({ day }) => Boolean(day)],
   [/^actors\/master\/scheduling\//, hasContention],
   [

@@ -227,6 +227,7 @@ export class SimulatedProcess<A extends Actor = Actor> {
       random: this.random.fork(`run ${this.runs}`),
       transport: connect(''),
       log: this.logger({}),
+      httpClient: world.createHttpClient?.(clock),
       ...(world.events.hasListeners && {
         inspection: createInspection((event) => world.events.emit(this.name, event)),
       }),

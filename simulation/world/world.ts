@@ -7,6 +7,8 @@ import type { AgentTiming } from '#actors/agent/model/options.ts';
 import type { CoordLimits } from '#actors/coord/config/limits.ts';
 import type { CoordTiming } from '#actors/coord/config/timing.ts';
 import type { MasterLimits, MasterTiming } from '#actors/master/config/options.ts';
+import type { Clock } from '#actors/ports/actor.ts';
+import type { HttpClient } from '#actors/ports/http-client.ts';
 import { ProtocolEvents } from '../core/events.ts';
 import { SeededRandom } from '../core/random.ts';
 import { Scheduler } from '../core/scheduler.ts';
@@ -52,6 +54,8 @@ export class World {
   readonly tcp: SimulatedTcp;
   readonly http: SimulatedHttp;
   readonly violations: Violations;
+  /** Set by the workload that plays the receiver of a webhook. */
+  createHttpClient: ((clock: Clock) => HttpClient) | undefined;
 
   constructor(options: WorldOptions) {
     this.seed = options.seed;

@@ -134,6 +134,7 @@ test('every chart is drawn, and follows its actor', async () => {
   await openChart(page, 'delivery', 'delivered');
   await expectTransition(page, 'SENT', 'delivered');
 
+  await run('mesozoo status heartbeat http://127.0.0.1:1/');
   for (const kind of published) await openChart(page, kind);
 
   expect(errors).toEqual([]);

@@ -30,6 +30,7 @@ const problemRecord = z.object({
     remedy: z.string(),
     sinceMs: z.number().optional(),
     owner: z.string().optional(),
+    cause: z.string().optional(),
   }),
   /** `pending` has not lasted yet. `resolved` is deleted when the webhook has accepted it. */
   state: z.enum(['pending', 'raised', 'resolved']),

@@ -375,6 +375,28 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'post-acknowledged-early',
+    description: 'A change of the problems counts as posted before the webhook has accepted it.',
+    edits: [
+      {
+        file: 'actors/master/alerts/receiver.ts',
+        find: "this.lifecycle.send({ type: 'REQUEST_SENT' });",
+        replace: "this.lifecycle.send({ type: 'REQUEST_SENT' }); onAccepted?.();",
+      },
+    ],
+  },
+  {
+    name: 'failover-forgets-posted-problems',
+    description: 'A new leader does not post the end of a problem that its predecessor has posted.',
+    edits: [
+      {
+        file: 'actors/master/alerts/tracker.ts',
+        find: 'this.records.set(key, record);\n      this.dampers',
+        replace: 'this.dampers',
+      },
+    ],
+  },
+  {
     name: 'array-stored-ahead-of-elements',
     description: 'A stored array can count elements that only the next commit creates.',
     fix: '664a549c',
