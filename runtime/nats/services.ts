@@ -8,6 +8,7 @@
  */
 import type { z } from 'zod';
 import type { Delivery, Endpoint } from '#actors/ports/actor.ts';
+import { BoundedMap } from '#actors/shared/bounded-map.ts';
 import { isReplySubject, type ServiceName, services } from '#protocol/nats/subjects.ts';
 
 /**
@@ -49,10 +50,10 @@ export class ServiceRegistry {
   private readonly host: ServiceHost;
   private readonly services = new Map<string, Service>();
   /** Keyed by reply subject. */
-  private readonly openRequests = new Map<
+  private readonly openRequests = new BoundedMap<
     string,
     { readonly endpoint: OpenEndpoint; readonly startedMs: number }
-  >();
+  >(OPEN_REQUESTS_MAX);
 
   constructor(host: ServiceHost) {
     this.host = host;
@@ -97,10 +98,6 @@ export class ServiceRegistry {
   private received(endpoint: OpenEndpoint, reply: string | undefined): void {
     endpoint.requests += 1;
     if (reply === undefined) return;
-    if (this.openRequests.size >= OPEN_REQUESTS_MAX) {
-      const oldest = this.openRequests.keys().next().value;
-      if (oldest !== undefined) this.openRequests.delete(oldest);
-    }
     this.openRequests.set(reply, { endpoint, startedMs: this.host.nowMs() });
   }
 

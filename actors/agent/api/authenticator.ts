@@ -13,6 +13,7 @@ import { RequestMultiplexer } from '../../client/request-multiplexer.ts';
 import type { Ports } from '../../ports/actor.ts';
 import { hasGrant } from '../../shared/auth/caller.ts';
 import { passwordSha256 } from '../../shared/auth/user-password.ts';
+import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { RoutedRequest } from '../../shared/http/routes.ts';
 import type { HttpLogins } from '../../shared/http/server.ts';
 import { LOGIN_QUERY_TIMEOUT_MS } from '../exec/exec-sessions.ts';
@@ -26,7 +27,9 @@ export class AgentAuthenticator implements HttpLogins {
   private readonly subject: string;
   private requests: RequestMultiplexer | undefined;
   /** Keyed by password hash and user name. */
-  private readonly known = new Map<string, AgentLoginReply & { readonly untilMs: number }>();
+  private readonly known = new BoundedMap<string, AgentLoginReply & { readonly untilMs: number }>(
+    limits.users,
+  );
   /** The login of the request that is being handled. */
   private current: AgentLoginReply = {};
 
@@ -82,7 +85,6 @@ export class AgentAuthenticator implements HttpLogins {
   private remember(key: string, login: AgentLoginReply, nowMs: number): void {
     this.known.delete(key);
     if (login.owner === undefined) return;
-    if (this.known.size >= limits.users) this.known.delete(this.known.keys().next().value!);
     this.known.set(key, { ...login, untilMs: nowMs + REMEMBERED_MS });
   }
 }

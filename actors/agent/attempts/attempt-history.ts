@@ -7,6 +7,7 @@ import type { StatusUpdate } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
+import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { Attempt } from '../model/attempt.ts';
 import type { Status } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
@@ -39,7 +40,7 @@ export class AttemptHistory {
   };
   private readonly attempts: AttemptManager;
   private readonly updates: StatusUpdateManager;
-  private readonly completed = new Map<AttemptId, AttemptRecord>();
+  private readonly completed = new BoundedMap<AttemptId, AttemptRecord>(limits.completedPerAgent);
 
   constructor(attempts: AttemptManager, updates: StatusUpdateManager) {
     this.attempts = attempts;
@@ -57,7 +58,6 @@ export class AttemptHistory {
     if (end.revocation !== undefined && !task.membership?.isCustom) ends.preempted += 1;
     if (reason?.endsWith('LAUNCH_FAILED')) ends.failedLaunches += 1;
     completed.set(attemptId, this.getRecord(attempt, end));
-    if (completed.size > limits.completedPerAgent) completed.delete(completed.keys().next().value!);
   }
 
   /** Returns the completed attempts, oldest first, followed by the live ones. */

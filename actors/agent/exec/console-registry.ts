@@ -11,6 +11,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { createSenderAccessError } from '#protocol/tasks/notification-senders.ts';
 import type { ContainerId } from '#protocol/tasks/spec/container-info.ts';
 import type { Holder } from '../../shared/auth/shared-limit.ts';
+import { BoundedMap } from '../../shared/bounded-map.ts';
 import { deriveContainerId } from '../../shared/scheduler/container-status.ts';
 import type { AttemptHistory, AttemptRecord } from '../attempts/attempt-history.ts';
 import { isSenderTask } from '../model/task.ts';
@@ -63,7 +64,9 @@ export class ConsoleRegistry {
   private readonly own = new Map<AttemptId, Console>();
   private readonly nested = new Map<string, Nested>();
   /** The names of exited nested containers, oldest first. */
-  private readonly over = new Set<string>();
+  private readonly over = new BoundedMap<string, true>(limits.completedPerAgent, (_, name) =>
+    this.forget(name),
+  );
 
   constructor(deps: ConsoleRegistryDeps) {
     this.deps = deps;
@@ -126,8 +129,7 @@ export class ConsoleRegistry {
     const tie = above?.console.whenEnded(() => console.signal('SIGKILL'));
     console.whenEnded(() => {
       tie?.cancel();
-      if (this.over.add(name).size > limits.completedPerAgent)
-        this.forget(this.over.values().next().value!);
+      this.over.set(name, true);
     });
     return console;
   }

@@ -13,6 +13,7 @@ import { type ErrorCode, errorCatalogue, MesozooError } from '#protocol/core/err
 import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Configuration, Identity, QuorumMember } from '#protocol/znodes/operations.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
+import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { Paxos } from '../paxos/model/contract.ts';
 import { sameServers } from '../paxos/model/quorum.ts';
 import type {
@@ -81,7 +82,7 @@ export class MembershipManager {
    * rejected while the original is in progress, so the client would get a definite error for a
    * change that takes effect. A late copy could also undo a later change.
    */
-  private readonly received = new Set<string>();
+  private readonly received = new BoundedMap<string, true>(REQUESTS_MAX);
   /** At the leader: the id of the request whose configuration is proposed and not yet decided. */
   private proposed: string | undefined;
   /**
@@ -302,8 +303,7 @@ export class MembershipManager {
   onReconfigRequest(message: ReconfigRequest): void {
     const { received } = this;
     if (received.has(message.request)) return;
-    received.add(message.request);
-    if (received.size > REQUESTS_MAX) received.delete(received.values().next().value!);
+    received.set(message.request, true);
     if (this.requests.length < REQUESTS_MAX) this.requests.push(message);
     else
       this.reject(

@@ -6,6 +6,7 @@ import type { AgentId } from '#protocol/core/ids.ts';
 import { agentLossReasons } from '#protocol/tasks/task-states.ts';
 import type { UnannouncedLoss } from '../../client/system/launch-host.ts';
 import type { Clock } from '../../ports/actor.ts';
+import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { MasterTiming } from '../config/options.ts';
 import { type Agent, isConnected } from '../model/agent.ts';
 import type { Launch, TransitionDetails } from '../model/launch.ts';
@@ -27,7 +28,7 @@ const REMOVED_AGENTS_MAX = 10_000;
 export class HostFailureTracker {
   private readonly deps: HostFailureTrackerDeps;
   /** The wall time at which each agent was last found silent. It outlasts the agent's removal. */
-  private readonly failedAtMs = new Map<AgentId, number>();
+  private readonly failedAtMs = new BoundedMap<AgentId, number>(REMOVED_AGENTS_MAX);
 
   constructor(deps: HostFailureTrackerDeps) {
     this.deps = deps;
@@ -53,9 +54,8 @@ export class HostFailureTracker {
     if (chart.context.isStopping) return;
     // The map is in the order of the failures, so that the oldest is dropped.
     failedAtMs.delete(id);
+    failedAtMs.sizeMax = Math.max(failedAtMs.size, deps.agents.size + REMOVED_AGENTS_MAX);
     failedAtMs.set(id, deps.clock.wallMs());
-    if (failedAtMs.size > deps.agents.size + REMOVED_AGENTS_MAX)
-      failedAtMs.delete(failedAtMs.keys().next().value!);
   }
 
   /** Returns undefined unless the launch has just been lost, and nobody had announced that. */

@@ -13,9 +13,11 @@ import type { AgentMessages, StatusUpdate } from '#protocol/agents/messages.ts';
 import type { Obstacle, Prerequisite, ProbeAnswer } from '#protocol/agents/prerequisites.ts';
 import { decodeAccount } from '#protocol/auth/accounts.ts';
 import type { AgentId, Epoch } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { LaunchObstacles } from '../../client/system/launch-host.ts';
 import type { Clock } from '../../ports/actor.ts';
+import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { Launch } from '../model/launch.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import { Constraints } from '../scheduling/placement/constraints.ts';
@@ -83,7 +85,7 @@ export class ObstacleTracker implements LaunchObstacles {
   private readonly watched = new Map<Entry, number>();
   private readonly requests = new Map<string, { entry: Entry; atMs: number }>();
   /** The directory that each agent of a listed host has last proved, by the agent's name. */
-  private readonly lastProved = new Map<string, Prerequisite>();
+  private readonly lastProved = new BoundedMap<string, Prerequisite>(limits.agentsInMaintenance);
   private lastId = 0;
   private expiredAtMs = 0;
   private inUseRound = 0;

@@ -17,6 +17,7 @@ import type { EndedRun, SuspectHosts } from '../../client/system/launch-host.ts'
 import { RecordStore, ROOT } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock } from '../../ports/actor.ts';
+import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
 /** So many failures in a row make a host suspect, and so much evidence makes it a problem. */
@@ -56,7 +57,7 @@ interface Suspicion extends z.output<typeof storedSuspicion> {
 export class SuspectHostTracker implements SuspectHosts {
   private readonly clock: Clock;
   private readonly agents: AgentRegistry;
-  private readonly suspicions = new Map<string, Suspicion>();
+  private readonly suspicions = new BoundedMap<string, Suspicion>(SUSPICIONS_MAX);
   /** By owner: the key in `agents.avoided` of the agents that their tasks avoid now. */
   private avoidedKeys = new Map<string, string>();
   /** What we have entered in `agents.avoided`. */
@@ -100,7 +101,6 @@ export class SuspectHostTracker implements SuspectHosts {
       this.add({ owner, hostname, sinceMs: stagedAtMs, succeeded: 0, example: '', evidence: 0 });
     const { failures } = suspicion;
     failures.set(task, durationMs);
-    if (failures.size > FAILURES_MAX) failures.delete(failures.keys().next().value!);
     const nowMs = this.clock.monotonicMs();
     // Tasks that were sent there before the pause began must not lengthen it.
     if (countFailures(suspicion) >= THRESHOLD && suspicion.avoidedUntilMs <= nowMs) {
@@ -160,12 +160,11 @@ export class SuspectHostTracker implements SuspectHosts {
     const { suspicions } = this;
     const suspicion = {
       ...stored,
-      failures: new Map(),
+      failures: new BoundedMap<string, number>(FAILURES_MAX),
       pauseMs: FIRST_PAUSE_MS,
       avoidedUntilMs: 0,
     };
     suspicions.set(toKey(stored.owner, stored.hostname), suspicion);
-    if (suspicions.size > SUSPICIONS_MAX) suspicions.delete(suspicions.keys().next().value!);
     return suspicion;
   }
 

@@ -7,6 +7,7 @@ import type { AgentId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
+import { BoundedMap } from '../../shared/bounded-map.ts';
 import { Durations } from '../../shared/durations.ts';
 import { Activity, Counter } from '../model/activity.ts';
 import type { Agent } from '../model/agent.ts';
@@ -42,7 +43,7 @@ export class EventBus {
    */
   readonly openSnapshots = new Set<Map<Launch, TaskSnapshot>>();
   /** The most recently removed unreachable agents that have not returned. */
-  readonly recentlyLost = new Map<AgentId, Agent>();
+  readonly recentlyLost = new BoundedMap<AgentId, Agent>(RECENTLY_LOST_MAX);
   private readonly present = new Set<AgentId>();
 
   /** A launch with `executor` is an executor instead of a task, and gets no task events. */
@@ -120,8 +121,6 @@ export class EventBus {
     if (agent.chart.state === 'awaited') this.counts.add('agents awaited in vain');
     if (cause === 'removed' && agent.chart.state === 'unreachable' && agent.info !== undefined)
       this.recentlyLost.set(agent.id, agent);
-    if (this.recentlyLost.size > RECENTLY_LOST_MAX)
-      this.recentlyLost.delete(this.recentlyLost.keys().next().value!);
     // The agent has never registered with this leader, or we have already reported its loss: an
     // unreachable agent is lost a second time when it is removed.
     if (!this.present.delete(agent.id)) return;

@@ -13,6 +13,7 @@ import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock, Logger } from '../../ports/actor.ts';
+import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { Agent } from '../model/agent.ts';
 import type { AgentMessenger } from './agent-messenger.ts';
 import type { AgentRegistry } from './agent-registry.ts';
@@ -77,7 +78,6 @@ export class MaintenanceSchedule {
   recordAnswer(agentId: AgentId, frameworkId: FrameworkId, status: Answer['status']): void {
     for (const { answers } of this.findMatching(this.findMachine(agentId))) {
       answers.set(frameworkId, { status, atMs: this.deps.clock.wallMs() });
-      if (answers.size > limits.frameworks) answers.delete(answers.keys().next().value!);
     }
   }
 
@@ -154,7 +154,9 @@ export class MaintenanceSchedule {
         const key = getMachineKey(id);
         const former = before.get(key);
         const isSame = JSON.stringify(former?.unavailability) === JSON.stringify(unavailability);
-        const answers = isSame ? former!.answers : new Map();
+        const answers = isSame
+          ? former!.answers
+          : new BoundedMap<FrameworkId, Answer>(limits.frameworks);
         this.machines.set(key, { id, unavailability, answers, isDown: down.has(key) });
       }
   }

@@ -1,7 +1,9 @@
 /** Looks up users through the system's name service (files, LDAP, …), and caches the results. */
 
+import { BoundedMap } from '#actors/shared/bounded-map.ts';
 import type { Obstacle } from '#protocol/agents/prerequisites.ts';
 import type { AccountId } from '#protocol/auth/accounts.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { buildLookupArgs, NOT_FOUND_STATUS } from '../../auth/passwd.ts';
 import { runProgram } from '../wrapper/launcher.ts';
@@ -23,7 +25,10 @@ const UNKNOWN_DATABASE = 1;
 const LOOKUP_OPTIONS = { timeoutSeconds: 10 };
 
 export class UserResolver {
-  private readonly cache = new Map<AccountId, { readonly user: User; readonly atMs: number }>();
+  private readonly cache = new BoundedMap<
+    AccountId,
+    { readonly user: User; readonly atMs: number }
+  >(limits.users);
   private readonly pending = new Map<AccountId, Promise<UserLookupResult>>();
   private readonly lookUp: typeof lookUp;
 

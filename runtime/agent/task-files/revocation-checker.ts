@@ -5,7 +5,9 @@
 
 import { findRevocationReason } from '#actors/agent/exec/exec-sessions.ts';
 import type { Logger } from '#actors/ports/actor.ts';
+import { BoundedMap } from '#actors/shared/bounded-map.ts';
 import type { AgentLoginReply, SessionUser } from '#protocol/auth/user-api.ts';
+import { limits } from '#protocol/core/limits.ts';
 
 /**
  * A denial expires sooner, since the permission may have been granted meanwhile. Caching it at all
@@ -28,7 +30,7 @@ export class RevocationChecker {
   private readonly queryLeader: (name: string) => Promise<AgentLoginReply>;
   private readonly log: Pick<Logger, 'warn'>;
   /** Keyed by user name. Holds only users for whom a master has signed a grant. */
-  private readonly entries = new Map<string, CacheEntry>();
+  private readonly entries = new BoundedMap<string, CacheEntry>(limits.users);
 
   constructor(queryLeader: RevocationChecker['queryLeader'], log: RevocationChecker['log']) {
     this.log = log;

@@ -7,8 +7,10 @@
  */
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
+import { BoundedMap } from '#actors/shared/bounded-map.ts';
 import { createDuplicateError, formatLocation } from '#protocol/cluster/duplicates.ts';
 import { pack } from '#protocol/core/codec.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { DataDirectory } from '../../config/data-directory.ts';
 import { readEnrollment } from '../model/enrollment.ts';
@@ -28,7 +30,9 @@ export class ClaimArbiter {
   private readonly data: DataDirectory;
   private readonly connection: Connection;
   /** The last poll of each host, by public key. */
-  private readonly sightings = new Map<string, Sighting & { readonly atMs: number }>();
+  private readonly sightings = new BoundedMap<string, Sighting & { readonly atMs: number }>(
+    2 * limits.hosts,
+  );
   private readonly challenges = new EventEmitter().setMaxListeners(0);
 
   constructor(data: DataDirectory, connection: Connection) {
@@ -37,6 +41,7 @@ export class ClaimArbiter {
   }
 
   record(publicKey: string, sighting: Sighting): void {
+    this.sightings.delete(publicKey);
     this.sightings.set(publicKey, { ...sighting, atMs: performance.now() });
   }
 

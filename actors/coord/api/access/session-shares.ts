@@ -10,8 +10,10 @@ import { createHash } from 'node:crypto';
 import type { ZnodeState } from '#actors/coord/znodes/model/contract.ts';
 import { HOLDER_TAG_BYTES } from '#actors/coord/znodes/sessions/sessions.ts';
 import { OwnerCounts, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
+import { BoundedMap } from '#actors/shared/bounded-map.ts';
 import type { ProblemText } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Login } from './logins.ts';
 
 /**
@@ -47,7 +49,7 @@ export class SessionShares {
   private readonly limit: number;
   private readonly table: SharedLimit;
   /** The holders that have asked this coord for a session, by tag. */
-  private readonly names = new Map<string, string>();
+  private readonly names = new BoundedMap<string, string>(2 * limits.users);
   /** The sessions that this coord has admitted, and that are not in the table yet. */
   private readonly opening = new OwnerCounts();
 

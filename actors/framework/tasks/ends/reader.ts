@@ -6,6 +6,7 @@
 import { createTimeLimit } from '#actors/core/time-slicer.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { ArchivedEnd } from '#actors/ports/history-store.ts';
+import { BoundedMap } from '#actors/shared/bounded-map.ts';
 import { encode } from '#protocol/core/codec.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -40,7 +41,7 @@ export interface EndReaderDeps {
 export class EndReader {
   private readonly deps: EndReaderDeps;
   /** By the owner of a query: the highest number at which it has failed for a missing end. */
-  private readonly expired = new Map<string | undefined, number>();
+  private readonly expired = new BoundedMap<string | undefined, number>(limits.users);
 
   constructor(deps: EndReaderDeps) {
     this.deps = deps;

@@ -7,6 +7,7 @@ import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import { forEachInSteps } from '#actors/core/time-slicer.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import { LastEnds } from '../model/last-ends.ts';
 import type { StoredEnd, Task } from '../model/task.ts';
 import type { Orphan, TaskStore } from '../store/task-store.ts';
 import { EndPositions } from './positions.ts';
@@ -17,7 +18,7 @@ export class EndSequence {
   readonly tasks = new Map<number, Task>();
   /** The highest number. It may not be committed yet, but every reply waits until it is. */
   private last = 0;
-  private readonly lastByOwner = new Map<string, number>();
+  private readonly lastByOwner = new LastEnds();
   private readonly taskStore: TaskStore;
 
   constructor(deps: BundledDeps, taskStore: TaskStore) {
@@ -29,7 +30,7 @@ export class EndSequence {
 
   /** Returns the number of the last end, of one owner or of all; 0 if there was none. */
   getLast(owner?: string): number {
-    return owner === undefined ? this.last : (this.lastByOwner.get(owner) ?? 0);
+    return owner === undefined ? this.last : this.lastByOwner.get(owner);
   }
 
   /** Records that the task has just ended. The end gets its number with the next batch of writes. */
@@ -41,7 +42,7 @@ export class EndSequence {
   *restore(
     tasks: readonly Task[],
     orphans: readonly Orphan[],
-    archived: ReadonlyMap<string, number>,
+    archived: Iterable<[string, number]>,
   ): Steps<void> {
     const { newestTermStart } = this.positions;
     this.last = Math.max(newestTermStart - 1, this.positions.oldest ?? 0);
@@ -91,7 +92,7 @@ export class EndSequence {
 
   private raiseLast(owner: string, number: number): void {
     this.last = Math.max(this.last, number);
-    this.lastByOwner.set(owner, Math.max(this.getLast(owner), number));
+    this.lastByOwner.raise(owner, number);
   }
 
   private forget(ends: readonly StoredEnd[]): void {

@@ -17,6 +17,7 @@ import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { storedLastEnds, storedTaskNumber } from '#protocol/znodes/stored-records.ts';
 import { sumSpent } from '../model/earlier-attempts.ts';
+import { LastEnds } from '../model/last-ends.ts';
 import { getLastNumber, type Task } from '../model/task.ts';
 import { toColumns } from '../store/filter.ts';
 
@@ -37,7 +38,7 @@ export class Accounting {
   numbersUpTo = 0;
   watermarks: readonly RequiredWatermark[] = [];
   /** By owner: the highest number of an archived end. */
-  lastEnds = new Map<string, number>();
+  readonly lastEnds = new LastEnds();
   private readonly days: Days = new Map();
   /** The root has the numbers and watermarks, and each child the usage of one day. */
   private readonly records = new RecordStore(treePaths.history);
@@ -48,7 +49,7 @@ export class Accounting {
       const watermark = record({ epoch: anyNumber, upTo: anyNumber, untilMs: anyNumber });
       this.watermarks = requireValid(watermarks, list(watermark)) as readonly RequiredWatermark[];
       this.numbersUpTo = requireValid(numbersUpTo, storedTaskNumber);
-      this.lastEnds = new Map(requireValid(lastEnds, storedLastEnds));
+      for (const entry of requireValid(lastEnds, storedLastEnds)) this.lastEnds.raise(...entry);
     });
     this.records.recoverAll(reader, (day, stored) => {
       assert(/^(0|[1-9]\d*)$/.test(day), 'its name is not the number of a day');
@@ -65,8 +66,7 @@ export class Accounting {
     for (const task of tasks) this.numbersUpTo = Math.max(this.numbersUpTo, getLastNumber(task));
     const { numbersUpTo, watermarks, lastEnds } = this;
     for (const { owner, ends = [] } of tasks)
-      for (const { number = 0 } of ends)
-        lastEnds.set(owner, Math.max(lastEnds.get(owner) ?? 0, number));
+      for (const { number = 0 } of ends) lastEnds.raise(owner, number);
     this.records.put(ROOT, { numbersUpTo, watermarks, lastEnds: [...lastEnds] });
     for (const day of addUsage(this.days, tasks))
       this.records.put(String(day), Object.fromEntries(this.days.get(day)!));

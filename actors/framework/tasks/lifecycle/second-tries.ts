@@ -12,6 +12,7 @@
 import type { EndedRun, LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
 import type { Clock } from '#actors/ports/actor.ts';
+import { BoundedMap } from '#actors/shared/bounded-map.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { REPLACEABLE_LABEL } from '#protocol/resources/unreachable-wait.ts';
@@ -71,7 +72,7 @@ interface Activity {
 
 export class SecondTries {
   private readonly deps: SecondTriesDeps;
-  private readonly activities = new Map<string, Activity>();
+  private readonly activities = new BoundedMap<string, Activity>(ACTIVITIES_MAX);
   /** In monotonic time. */
   private readonly waitChecks = new TimerQueue<Task>();
   private readonly leaderSinceMs: number;
@@ -220,9 +221,7 @@ export class SecondTries {
     const hasFinished = chart.state === 'TASK_FINISHED';
     if (chart.state === 'TASK_BLOCKED' || (chart.isFinal && !hasFinished) || !isJob(task)) return;
     const othersAtMs = this.getOthersSeenAtMs(owner, id);
-    const { activities } = this;
-    activities.set(owner, { lastId: id, lastAtMs: clock.wallMs(), othersAtMs });
-    if (activities.size > ACTIVITIES_MAX) activities.delete(activities.keys().next().value!);
+    this.activities.set(owner, { lastId: id, lastAtMs: clock.wallMs(), othersAtMs });
     if ((failedOn !== undefined || task.overlap?.hasFailed) && chart.value === 'queued')
       this.waitChecks.set(task, clock.monotonicMs() + WAIT_CHECK_INTERVAL_MS);
     // An array has no attempt of its own.

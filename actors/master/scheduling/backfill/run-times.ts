@@ -4,6 +4,8 @@
  * is expected to run for the mean of the last two similar tasks. A prediction only orders the
  * candidates for backfill and gives expected starts. Reservations use time limits.
  */
+
+import { BoundedMap } from '#actors/shared/bounded-map.ts';
 import type { Allocation } from '../ledger/ledger.ts';
 
 /** Tasks are similar if all three fields are equal. `kind` is the task's name. */
@@ -28,7 +30,7 @@ const DOUBLINGS_MAX = 3;
 export class RunTimePredictor {
   /** Incremented when a prediction may have changed. */
   version = 0;
-  private readonly history = new Map<string, readonly number[]>();
+  private readonly history = new BoundedMap<string, readonly number[]>(PROFILES_MAX);
 
   /**
    * Records a task that has ended. One that was cut short shows only that tasks run at least this
@@ -44,7 +46,6 @@ export class RunTimePredictor {
     if (lastMs !== undefined && this.history.get(key)!.join() !== runs.join()) this.version += 1;
     this.history.delete(key);
     this.history.set(key, runs);
-    if (this.history.size > PROFILES_MAX) this.history.delete(this.history.keys().next().value!);
   }
 
   /** Returns the predicted run time, or else the time limit, or else infinity. */

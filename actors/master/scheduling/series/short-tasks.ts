@@ -2,6 +2,8 @@
  * Learns which tasks are short enough for a series. backfill/run-times.ts cannot tell: it measures
  * how long an allocation is held, in whole seconds, and only for equal names.
  */
+
+import { BoundedMap } from '#actors/shared/bounded-map.ts';
 import type { TaskProfile } from '../backfill/run-times.ts';
 
 /** A series of longer tasks would have too few to save much. */
@@ -20,14 +22,14 @@ interface RunTimes {
 
 export class ShortTasks {
   /** A sweep is the tasks of one user whose names differ only in numbers. */
-  private readonly bySweep = new Map<string, RunTimes>();
+  private readonly bySweep = new BoundedMap<string, RunTimes>(SWEEPS_MAX);
   /** The first task of each of a user's sweeps, which tells what to expect of a new name. */
-  private readonly firstByUser = new Map<string, RunTimes>();
+  private readonly firstByUser = new BoundedMap<string, RunTimes>(SWEEPS_MAX);
   /**
    * All tasks of a user, which confirm the first ones of a sweep. Otherwise a user who mixes names
    * would get series later than another, by luck, and fall behind.
    */
-  private readonly byUser = new Map<string, RunTimes>();
+  private readonly byUser = new BoundedMap<string, RunTimes>(SWEEPS_MAX);
 
   record(task: TaskProfile, runMs: number): void {
     const sweep = getSweep(task);
@@ -53,7 +55,6 @@ function addSample(all: Map<string, RunTimes>, key: string, runMs: number): void
   known.samples += 1;
   known.meanMs += (runMs - known.meanMs) / Math.min(known.samples, SAMPLES);
   all.set(key, known);
-  if (all.size > SWEEPS_MAX) all.delete(all.keys().next().value!);
 }
 
 function getSweep({ user, kind = '' }: TaskProfile): string {
