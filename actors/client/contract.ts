@@ -140,6 +140,7 @@ export interface CoordClient {
     kind: 'get' | 'exists' | 'children',
     path: string,
     handler: (result: Result<FollowResult>) => void,
+    options?: FollowOptions,
   ): { stop(): void };
   onEvent(handler: (event: TreeEvent & { readonly zxid: Zxid }) => void): void;
 }
@@ -177,4 +178,12 @@ export interface Leader {
 /** Handle for a running `watchLeader`. */
 export interface LeaderWatch {
   stop(): void;
+}
+
+export interface FollowOptions {
+  /**
+   * With false, a missing znode is not watched. A watch stays at the coord until it fires, so one
+   * for each deleted znode would use up the session's limit.
+   */
+  readonly awaitsCreation?: boolean;
 }

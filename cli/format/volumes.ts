@@ -3,7 +3,7 @@ import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { formatVolumeSize, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
-import { formatMebibytes } from '#protocol/core/format.ts';
+import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { sanitize } from './sanitize.ts';
 import { formatTable } from './table.ts';
 
@@ -19,6 +19,10 @@ export function formatVolumesTable(volumes: readonly VolumeView[]): string {
       { title: 'STATE', value: ({ state }) => state },
       { title: 'AGENT', value: ({ agentId }) => getAgentName(agentId) },
       { title: 'ROLE', value: ({ role }) => role ?? '-' },
+      {
+        title: 'AGE',
+        value: ({ createdAtMs }) => formatDuration(Math.max(0, Date.now() - createdAtMs)),
+      },
       { title: 'ID', value: ({ id }) => id },
       ...(hasApplications
         ? [{ title: 'APPLICATION', value: (one: VolumeView) => one.application }]

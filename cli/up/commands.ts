@@ -83,7 +83,7 @@ export function addUp(program: Command): void {
     )
     .addHelpText(
       'after',
-      '\nLater starts keep the options, in settings.json of the data directory. Only --no-example, --data, --coords, --at-boot,\n--server, --no-link and --detach concern one start.\n\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data /var/tmp/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
+      '\nLater starts keep the options, in settings.json of the data directory. Only --no-example, --data, --coords, --at-boot,\n--server, --no-link and --detach concern one start.\n\nExamples:\n  mesozoo up --no-example\n  mesozoo up --coords 5 --agents 3 --data ~/five --port-offset 100\n  mesozoo up --detach && mesozoo status',
     )
     .action(async ({ context: _context, config: _config, ...others }) => {
       assertDefaultClusterName(program.opts().cluster);
@@ -235,7 +235,7 @@ export function addDown(program: Command): void {
     .option(...DATA_OPTION)
     .option('--now', 'do not wait for services: no drain, no order, and SIGKILL after 3 s')
     .option('--not-at-boot', 'also remove the systemd unit that "up --at-boot" installed')
-    .addHelpText('after', '\nExamples:\n  mesozoo down\n  mesozoo down --data /var/tmp/five')
+    .addHelpText('after', '\nExamples:\n  mesozoo down\n  mesozoo down --data ~/five')
     .action(async (rawOptions: { data?: string; now?: boolean; notAtBoot?: boolean }) => {
       const [data, terminal] = [resolveDataDirectory(rawOptions), createStdoutTerminal()];
       await stopCluster(data, terminal, rawOptions.now);

@@ -101,6 +101,8 @@ export const userRecord = z.object({
    * A tombstone: the user has no permissions, and local authentication does not add the user again.
    */
   isRemoved: z.boolean().optional(),
+  /** For a tombstone: the time since when nothing has named the user. */
+  unusedSinceMs: z.number().optional(),
 });
 export type UserRecord = z.output<typeof userRecord>;
 

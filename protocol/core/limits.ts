@@ -179,7 +179,7 @@ export const limits = {
   volumesPerTask: 16,
   /** Persisted frameworks, including torn-down ones, whose ids can never subscribe again. */
   frameworks: 1000,
-  /** Users, including removed ones. Each appears in the configuration of every NATS server. */
+  /** Users, without removed ones. Each appears in the configuration of every NATS server. */
   users: 2000,
   groupsPerUser: 64,
   /** All grants are stored in one znode. */
@@ -190,7 +190,7 @@ export const limits = {
   roles: 1000,
   /** Roles in one metrics reply; those with the largest allocations are chosen. */
   rolesInMetrics: 300,
-  /** Agents that are being drained or were marked as gone. */
+  /** Drained agents. Beyond as many gone agents, the oldest unused records expire early. */
   agentsInMaintenance: 10_000,
   /** The maintenance schedule is stored in one znode; this is enough for about 5,000 hosts. */
   maintenanceScheduleBytes: 256 * 1024,

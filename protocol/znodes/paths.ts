@@ -32,6 +32,7 @@ export const treePaths = {
   fairShare: '/mesozoo/fair-share',
   /** Users, their permissions and the audit log. Each is created on first use. */
   users: '/mesozoo/users',
+  removedUsers: '/mesozoo/removed-users',
   grants: '/mesozoo/grants',
   audit: '/mesozoo/audit',
   /** The host registry: hosts and pending invitations. The supervisors write it. */

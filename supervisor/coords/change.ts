@@ -16,6 +16,7 @@ import {
 } from './local.ts';
 import { type ConfiguredCoord, fetchConfiguration, formatServerLine } from './members.ts';
 import { reconfigure } from './reconfigure.ts';
+import { recordCoordRemoval } from './removed.ts';
 
 export type ConfiguredRole = 'participant' | 'observer';
 
@@ -120,7 +121,7 @@ export async function removeCoord(
     const isLocal = local?.data.readCoords().present.includes(coord) === true;
     const members = await removeMember(connection, coord, isLocal);
     if (local !== undefined && isLocal) {
-      local.data.recordCoords(withoutCoord(local.data.readCoords(), coord));
+      recordCoordRemoval(local.data, coord);
       await waitUntilStopped(local, coord);
     }
     return { coord, members };

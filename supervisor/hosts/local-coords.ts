@@ -6,8 +6,9 @@
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { addMember, removeMember } from '../coords/change.ts';
-import { lockCoords, withJoinCompleted, withoutCoord } from '../coords/local.ts';
+import { lockCoords, withJoinCompleted } from '../coords/local.ts';
 import { type ConfiguredCoord, fetchConfiguration, formatServerLine } from '../coords/members.ts';
+import { recordCoordRemoval } from '../coords/removed.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { bracketIpv6, formatHostPort } from './model/ports.ts';
 import type { Host, HostRegistry } from './model/registry.ts';
@@ -62,7 +63,7 @@ export async function reconcileLocalCoords(
     }
     for (const coord of findSurplusCoords(local, registry, members)) {
       await removeMember(connection, coord, true);
-      data.recordCoords(withoutCoord(data.readCoords(), coord));
+      recordCoordRemoval(data, coord);
       reporter.success(
         'coord',
         `${coord} was removed, so that the quorum survives the loss of this host`,

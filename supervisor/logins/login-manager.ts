@@ -11,6 +11,7 @@ import { EventEmitter, once } from 'node:events';
 import { z } from 'zod';
 import { followUsers, type Users } from '#actors/client/watches/known-users.ts';
 import { parseGrants } from '#actors/shared/auth/grants.ts';
+import type { RemovedNames } from '#actors/shared/auth/removed-names.ts';
 import { deriveLogins, userLogins } from '#actors/shared/auth/user-logins.ts';
 import { toSystemDigest } from '#protocol/auth/keyring.ts';
 import { type Login, toAccountLoginName } from '#protocol/auth/logins.ts';
@@ -39,7 +40,7 @@ import {
 } from './accounts.ts';
 import { writeLoginFiles } from './login-files.ts';
 import { type LoginSocket, openLoginSocket } from './login-server.ts';
-import { refuse, resolveOwner } from './rules.ts';
+import { refuse, refuseRemoved, resolveOwner } from './rules.ts';
 import {
   type AccountTrust,
   createVouchingRule,
@@ -71,6 +72,7 @@ export class LoginManager {
   private readonly events = new EventEmitter<{ changed: [] }>().setMaxListeners(0);
   private readonly connected = Promise.withResolvers<void>();
   private users: Users;
+  private expired: RemovedNames | undefined;
   private tree: TreeSession | undefined;
   private hasReadTree = false;
   /**
@@ -108,7 +110,8 @@ export class LoginManager {
     for (const watch of this.watches) watch.stop();
     this.tree = tree;
     this.connected.resolve();
-    const usersWatch = followUsers(tree.client, (users) => {
+    const usersWatch = followUsers(tree.client, (users, expired) => {
+      this.expired = expired;
       this.users = users;
       this.hasReadTree = true;
       this.scheduleWrite(0);
@@ -291,7 +294,9 @@ export class LoginManager {
     return deriveLogins(this.digest, this.users, owner).at(-1);
   }
 
+  /** Call only once the tree has been read. */
   private async addUser(name: string): Promise<void> {
+    if (this.expired!.has(name)) refuseRemoved(name);
     const connection = createConnection(this.tree!.ports, DEFAULT_CLUSTER, async () => undefined);
     try {
       // Only the first reply has the password, which is not needed here.

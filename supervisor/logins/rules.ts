@@ -38,8 +38,7 @@ export function resolveOwner(
       );
     return name;
   }
-  if (record.isRemoved)
-    refuse(`the user ${name} was removed: an operator can restore access with "mesozoo user add"`);
+  if (record.isRemoved) refuseRemoved(name);
   if (isStarter) return name;
   const isOfAccount = (user: { account: string }) => user.account === account.name;
   if (!isOfAccount(record))
@@ -57,6 +56,10 @@ export function resolveOwner(
 function findOwnUser({ name }: HostAccount, users: Users): string {
   if (USER_NAME.test(name)) return name;
   return [...users].find(([, user]) => user.account === name && !user.isRemoved)?.[0] ?? name;
+}
+
+export function refuseRemoved(name: string): never {
+  refuse(`the user ${name} was removed: an operator can restore access with "mesozoo user add"`);
 }
 
 export function refuse(message: string): never {

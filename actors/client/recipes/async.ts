@@ -270,7 +270,7 @@ function runSteps<Value>(
           if (signal?.aborted) giveUp();
         });
       },
-      follow: (kind, path, handler) => track(client.follow(kind, path, handler)),
+      follow: (...args) => track(client.follow(...args)),
       onState: (handler) => track(client.onState(handler)),
     };
     start({ ...deps, client: Object.assign(Object.create(client), overrides) }, (result) => {

@@ -30,6 +30,7 @@ import type {
   ClientTiming,
   CoordClient,
   CoordClientOptions,
+  FollowOptions,
   FollowResult,
   Result,
   SessionCredentials,
@@ -205,9 +206,14 @@ export class SessionClient implements CoordClient {
     kind: 'get' | 'exists' | 'children',
     path: string,
     handler: (result: Result<FollowResult>) => void,
+    options?: FollowOptions,
   ): { stop(): void } {
-    const follower = new Follower(kind, path, handler, (name, request, done) =>
-      this.readWithoutDeadline(name, request, done),
+    const follower = new Follower(
+      kind,
+      path,
+      handler,
+      (name, request, done) => this.readWithoutDeadline(name, request, done),
+      options,
     );
     this.later(() => follower.refresh());
     return this.pipeline.watches.follow(follower);

@@ -238,6 +238,10 @@ export interface BundledFramework {
   taskWithVolume(name: string, owner: string): string | undefined;
   /** Whether any task is pending or running. */
   hasLiveTasks(): boolean;
+  /** The owners of live tasks, schedules and services, with repetitions. */
+  listOwners(): Iterable<string>;
+  /** The ids of the agents that a service would wait for if they were not gone, with repetitions. */
+  listServiceAgents(): Iterable<string>;
   /** The longest time for which a task has been in TASK_QUEUED at `wallMs`; 0 if none is. */
   queueAgeMs(wallMs: number): number;
   countByState(): Readonly<Record<TaskState, number>>;

@@ -113,7 +113,8 @@ export class LeadershipScope {
       request: (name, request, done) => {
         if (!this.isEnded) client.request(name, request, this.guard(done));
       },
-      follow: (kind, path, handler) => own(client.follow(kind, path, this.guard(handler))),
+      follow: (kind, path, handler, options) =>
+        own(client.follow(kind, path, this.guard(handler), options)),
       onState: (handler) => own(client.onState(this.guard(handler))),
       onEvent: (handler) => client.onEvent(this.guard(handler)),
     };

@@ -3,6 +3,7 @@
 import type { UserRecord } from '#protocol/auth/user-api.ts';
 import { encode } from '#protocol/core/codec.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { RemovedNames } from '../../shared/auth/removed-names.ts';
 import type { CoordClient, FollowResult, Result } from '../contract.ts';
 
 export function createUser(account: string, overrides: Partial<UserRecord> = {}): UserRecord {
@@ -22,9 +23,12 @@ export function followedUsers() {
     handlers.get(path)?.({ ok: true, value: value as FollowResult });
   return {
     client: { follow } as CoordClient,
-    set(users: Readonly<Record<string, Partial<UserRecord>>>): void {
+    set(users: Readonly<Record<string, Partial<UserRecord>>>, expiredNames: string[] = []): void {
       for (const name of Object.keys(users)) names.add(name);
       notify(treePaths.users, { kind: 'children', children: [...names] });
+      const expired = new RemovedNames();
+      for (const name of expiredNames) expired.add(name);
+      notify(treePaths.removedUsers, { kind: 'get', data: Buffer.from(JSON.stringify(expired)) });
       for (const [name, overrides] of Object.entries(users))
         notify(`${treePaths.users}/${name}`, {
           kind: 'get',

@@ -4,7 +4,7 @@
  */
 import type { ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import type { StatBody } from '#protocol/znodes/znode-api.ts';
-import type { FollowResult, Result } from '../contract.ts';
+import type { FollowOptions, FollowResult, Result } from '../contract.ts';
 import type { NodeEvent } from './watch-table.ts';
 import { fires, type WatchKind } from './watch-table.ts';
 
@@ -27,6 +27,7 @@ export class Follower {
   private readonly kind: WatchKind;
   private readonly handler: (result: Result<FollowResult>) => void;
   private readonly read: FollowRead;
+  private readonly awaitsCreation: boolean;
   private stopped = false;
   private reading = false;
   /** Set when an event arrives during a read, whose result may then be stale. */
@@ -40,7 +41,9 @@ export class Follower {
     path: string,
     handler: (result: Result<FollowResult>) => void,
     read: FollowRead,
+    { awaitsCreation = true }: FollowOptions = {},
   ) {
+    this.awaitsCreation = awaitsCreation;
     this.kind = kind;
     this.path = path;
     this.handler = handler;
@@ -137,7 +140,7 @@ export class Follower {
     }
     // This is a lasting error such as NO_AUTH, since the client retries transient ones itself. The
     // read has set no watch, so we read again only at the next `refresh`.
-    if (error.code !== 'NO_NODE' || this.kind === 'exists') {
+    if (error.code !== 'NO_NODE' || this.kind === 'exists' || !this.awaitsCreation) {
       this.reading = false;
       this.notify({ ok: false, error }, error.code);
       return;

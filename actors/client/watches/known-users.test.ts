@@ -5,6 +5,7 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import { SimulatedProcess } from '#simulation/world/process.ts';
 import { CLUSTER, Cluster, SYSTEM_DIGEST } from '../../coord/testing/cluster.ts';
 import type { Actor } from '../../ports/actor.ts';
+import { RemovedNames } from '../../shared/auth/removed-names.ts';
 import { SessionClient } from '../session/session-client.ts';
 import { followUsers, type Users } from './known-users.ts';
 
@@ -38,7 +39,7 @@ function setUp() {
   };
   const reported: Users[] = [];
   const follow = () => followUsers(client, (users) => reported.push(users));
-  return { cluster, write, reported: reported, follow };
+  return { cluster, client, write, reported: reported, follow };
 }
 
 test('users are reported as they are added and changed, and an invalid record is omitted', () => {
@@ -64,4 +65,28 @@ test('the maximum number of users is reported as a whole, never in part', () => 
   follow();
   cluster.until('it has read them', () => reported.length > 0);
   expect(reported.map(({ size }) => size)).toEqual([limits.users]);
+});
+
+test('a user whose record expires is never unknown, and can be added again', () => {
+  const { cluster, client, write } = setUp();
+  const path = `${treePaths.users}/ada`;
+  write('create', [treePaths.users, path], encodeUser(false));
+  const states: string[] = [];
+  followUsers(client, (users, expired) => {
+    const absence = expired.has('ada') ? 'expired' : 'unknown';
+    states.push(users.has('ada') ? 'recorded' : absence);
+  });
+  cluster.until('it knows her', () => states.length > 0);
+  const names = new RemovedNames();
+  names.add('ada');
+  // In this order, the event of the deletion comes first.
+  const operations = [
+    { op: 'delete' as const, path },
+    { op: 'create' as const, path: treePaths.removedUsers, data: JSON.stringify(names) },
+  ];
+  client.request('multi', { operations }, () => undefined);
+  cluster.until('she has expired', () => states.at(-1) === 'expired');
+  write('create', [path], encodeUser(false));
+  cluster.until('she is back', () => states.at(-1) === 'recorded');
+  expect(states).not.toContain('unknown');
 });

@@ -7,6 +7,7 @@
  * lifecycle/attempts.ts.
  */
 
+import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
@@ -363,6 +364,20 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       if (!chart.isFinal && owner === user && request.volumes?.some((one) => one.name === name))
         return id;
     return undefined;
+  }
+
+  *listOwners(): Generator<string> {
+    for (const [owner] of this.taskStore.liveLimit.counts.holdings()) yield owner;
+    for (const name of this.schedules.store.byName.keys()) yield parseQualifiedName(name).owner;
+    for (const { owner } of this.services.store.services.values()) yield owner;
+  }
+
+  *listServiceAgents(): Generator<string> {
+    for (const { binding, unconfirmed = [], volatile } of this.services.store.services.values()) {
+      if (binding !== undefined) yield binding.agentId;
+      for (const { agentId } of [...unconfirmed, ...volatile.lastEnds.values()])
+        if (agentId) yield agentId;
+    }
   }
 
   hasLiveTasks(): boolean {

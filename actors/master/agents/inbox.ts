@@ -10,7 +10,7 @@ import {
 import type { Handlers } from '#protocol/core/checks.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { Epoch } from '#protocol/core/ids.ts';
-import type { Delivery, Logger } from '../../ports/actor.ts';
+import type { Clock, Delivery, Logger } from '../../ports/actor.ts';
 import type { AuditLog } from '../auth/audit-log.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
@@ -35,6 +35,7 @@ import type { RegistrationHandler } from './registration.ts';
 import { validateJoinedAgentMessage } from './validation.ts';
 
 export interface AgentInboxDeps {
+  readonly clock: Clock;
   readonly log: Logger;
   readonly epoch: Epoch;
   readonly leader: LeaderStatus;
@@ -123,8 +124,9 @@ export class AgentInbox {
    * A gone agent still gets replies, so that it drops its finished attempts and kills the others.
    */
   private handleFromGone(message: AgentMessage): void {
-    const { registration, updates, epoch } = this.deps;
+    const { registration, updates, epoch, maintenance, clock } = this.deps;
     const { agentId } = message;
+    if (maintenance.isGone(agentId)) maintenance.rejectedAtMs.set(agentId, clock.monotonicMs());
     if (message.type === 'status') updates.receive(agentId, message.update);
     else if (message.type === 'register' && message.epoch === epoch)
       registration.reject(agentId, message.attempts);

@@ -23,17 +23,20 @@ import { limits } from '#protocol/core/limits.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import { RecordStore } from '../../client/system/record-store.ts';
+import { RecordStore, ROOT } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
-import type { Clock, Random } from '../../ports/actor.ts';
+import type { Clock, Random, TrustedClock } from '../../ports/actor.ts';
 import { type Caller, hasGrant, toAction } from '../../shared/auth/caller.ts';
+import { RemovedNames } from '../../shared/auth/removed-names.ts';
 import { type Holder, toHolder } from '../../shared/auth/shared-limit.ts';
 import { deriveLogins, hasPassword } from '../../shared/auth/user-logins.ts';
 import { passwordSha256 } from '../../shared/auth/user-password.ts';
+import type { TombstoneTable } from '../model/tombstones.ts';
 import { GrantStore } from './grant-store.ts';
 
 export interface UserStoreDeps {
   readonly clock: Clock;
+  readonly trustedClock: TrustedClock;
   readonly random: Random;
   readonly digest: SecretSource;
   /** The account of `local`; undefined if it is root. */
@@ -45,13 +48,19 @@ export interface PermissionListener {
   onPermissionsChanged(): void;
 }
 
+/** Tasks find no account of this name. */
+const EXPIRED_ACCOUNT = '(removed user)';
+
 type Request<Name extends keyof typeof userRequests> = z.output<(typeof userRequests)[Name]>;
 
-export class UserStore {
+export class UserStore implements TombstoneTable<string> {
   listener: PermissionListener | undefined;
   private readonly deps: UserStoreDeps;
   private readonly users = new Map<string, UserRecord>();
   private readonly records = new RecordStore(treePaths.users);
+  private expired = new RemovedNames();
+  private hasExpiredUsers = false;
+  private readonly expiredRecord = new RecordStore(treePaths.removedUsers);
   private readonly grants = new GrantStore();
   /** Caches the applicable grants by user. Cleared on each change. */
   private readonly grantsByUser = new Map<string, readonly Grant[]>();
@@ -82,7 +91,12 @@ export class UserStore {
 
   /** True if no user has ever been added. */
   get isEmpty(): boolean {
-    return this.users.size === 0;
+    return this.users.size === 0 && !this.hasExpiredUsers;
+  }
+
+  /** Removed users do not count. */
+  get count(): number {
+    return this.users.size - this.listTombstones().length;
   }
 
   maySubmitSomewhere(name: string): boolean {
@@ -102,7 +116,8 @@ export class UserStore {
     // that file that has never been a user of the cluster acts as `local`.
     if (record?.isRemoved || (proof !== undefined && !hasPassword(this.getLogins(name), proof)))
       return {};
-    if (record === undefined) return { owner: LOCAL_USER };
+    if (record === undefined)
+      return name !== LOCAL_USER && this.expired.has(name) ? {} : { owner: LOCAL_USER };
     return {
       owner: name,
       grants: this.getGrants(name),
@@ -130,15 +145,17 @@ export class UserStore {
    */
   getAccount(owner: string): string | undefined {
     if (owner === LOCAL_USER) return this.deps.localAccount;
-    return this.users.get(owner)?.account ?? owner;
+    // The account of an expired user is no longer known, and the one with the user's name may be
+    // somebody else's.
+    return this.users.get(owner)?.account ?? (this.expired.has(owner) ? EXPIRED_ACCOUNT : owner);
   }
 
   /** Adds or updates a user. Throws BAD_REQUEST at the user limit. */
   add({ name, account, groups }: Request<'add'>): UserReplies['add'] {
-    if (!this.users.has(name) && this.users.size >= limits.users)
+    if (!this.has(name) && this.count >= limits.users)
       throw new MesozooError(
         'BAD_REQUEST',
-        `cannot add the user: the limit of ${limits.users} users has been reached`,
+        `cannot add the user: the limit of ${limits.users} users has been reached: remove some with "mesozoo user rm"`,
       );
     const existing = this.find(name);
     this.save(name, {
@@ -155,8 +172,29 @@ export class UserStore {
   remove(name: string): UserReplies['remove'] {
     const record = this.user(name);
     this.grants.removeAllTo(name);
-    this.save(name, { ...record, groups: [], nonce: '', isRemoved: true });
+    const unusedSinceMs = this.deps.trustedClock.stampMs();
+    this.save(name, { ...record, groups: [], nonce: '', isRemoved: true, unusedSinceMs });
     return { name };
+  }
+
+  listTombstones(): [string, UserRecord][] {
+    return [...this.users].filter(([, { isRemoved }]) => isRemoved);
+  }
+
+  setUnusedSince(name: string, unusedSinceMs: number | undefined): void {
+    const record = { ...this.users.get(name)!, unusedSinceMs };
+    this.users.set(name, record);
+    this.records.put(name, record);
+  }
+
+  expire(name: string): void {
+    // The stored names are damaged. They stay for a repair, which would not bring this one back.
+    if (this.expiredRecord.skipped.has(ROOT)) return;
+    this.expired.add(name);
+    this.hasExpiredUsers = true;
+    this.expiredRecord.put(ROOT, this.expired);
+    this.users.delete(name);
+    this.records.delete(name);
   }
 
   /** Throws NO_USER. */
@@ -186,10 +224,6 @@ export class UserStore {
       .sort();
     const users = names.slice(0, limit).map((name) => this.view(name));
     return { users, more: names.length > limit };
-  }
-
-  get count(): number {
-    return this.users.size;
   }
 
   allGrants(): readonly Grant[] {
@@ -233,15 +267,22 @@ export class UserStore {
   /** Loads the users and grants that earlier leaders have stored. */
   recover(reader: RecordReader): void {
     this.grants.recover(reader);
+    const load = (names: RemovedNames) => {
+      this.expired = names;
+      this.hasExpiredUsers = true;
+    };
+    this.expiredRecord.recover(reader, ROOT, (stored) => load(RemovedNames.parse(stored)), {
+      onSkipped: () => load(RemovedNames.createFull()),
+    });
     this.records.recoverAll(reader, (name, data) => this.users.set(name, userRecord.parse(data)));
   }
 
   /**
    * Grants are written first. If a failover separates the two writes, the next change corrects
-   * `isOperator`.
+   * `isOperator`. An expired name is written before its tombstone is deleted.
    */
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
-    return [...this.grants.takeChanges(acl), ...this.records.takeChanges(acl)];
+    return [this.grants, this.expiredRecord, this.records].flatMap((one) => one.takeChanges(acl));
   }
 
   private find(name: string): UserRecord | undefined {

@@ -128,9 +128,9 @@ export function createBaseLayer(deps: KernelDeps) {
     () => clock.monotonicMs(),
     masterLimits.multiOperationsMax,
   );
-  const users = new UserStore({ clock, random, digest, localAccount });
-  const { getHolder } = users;
   const trustedClock = getTrustedClock(ports);
+  const users = new UserStore({ clock, trustedClock, random, digest, localAccount });
+  const { getHolder } = users;
   const problems = new ProblemRegistry();
   problems.add(() => listClockProblems(trustedClock, options.hostname));
   return {

@@ -44,6 +44,7 @@ import type { RecoveredLaunches } from './recovered-launches.ts';
 import { Recovery } from './recovery.ts';
 import { createServiceHost } from './service-host.ts';
 import { adoptInstances } from './service-places.ts';
+import { TombstoneCollector } from './tombstone-collector.ts';
 
 export interface LeadershipDeps extends KernelDeps {
   /** The warm standby's znode cache, which recovery consumes. */
@@ -59,6 +60,7 @@ export class Leadership implements ServingLeadership {
   private readonly deps: LeadershipDeps;
   private readonly scope: LeadershipScope;
   private readonly submissions: SubmissionServer;
+  private readonly tombstones: TombstoneCollector;
   private readonly recovery: Recovery;
   private readonly aclMigration: AclMigration;
   private readonly bundledOwner: BundledOwner;
@@ -132,6 +134,7 @@ export class Leadership implements ServingLeadership {
       problems: this.kernel.problems,
       serviceHost: createServiceHost(this.kernel, options.bundled.id, options),
     });
+    this.tombstones = new TombstoneCollector(this.kernel, this.bundled);
     this.bundledOwner.listener = this.bundled.attempts;
     this.natsApi = new NatsDispatcher({
       cluster: options.cluster,
@@ -386,6 +389,7 @@ export class Leadership implements ServingLeadership {
       tickKernel(kernel);
       this.areOffersDue = true;
       this.bundled.tick();
+      this.tombstones.tick();
       this.scheduleTick();
     });
     this.idleTick = isIdle ? tick : undefined;

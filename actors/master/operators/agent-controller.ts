@@ -11,7 +11,7 @@ import {
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
-import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Clock, Logger, TrustedClock } from '../../ports/actor.ts';
 import type { CatalogPublisher } from '../agents/catalog-publisher.ts';
 import type { LivenessMonitor } from '../agents/liveness.ts';
 import type { MasterTiming } from '../config/options.ts';
@@ -35,6 +35,7 @@ import type { VolumeManager } from '../volumes/volume-manager.ts';
 export interface AgentControllerDeps {
   readonly slicer: CommitSlicer;
   readonly clock: Clock;
+  readonly trustedClock: TrustedClock;
   readonly timing: MasterTiming;
   readonly log: Logger;
   readonly maintenance: MaintenanceStore;
@@ -128,7 +129,8 @@ export class AgentController {
     const agentId = id as AgentId;
     const { agent, hostname } = this.requireAgent(agentId);
     if (maintenance.isGone(agentId)) return this.describe(agentId, undefined);
-    maintenance.set(agentId, { state: 'gone', hostname, sinceMs: clock.wallMs() });
+    const unusedSinceMs = this.deps.trustedClock.stampMs();
+    maintenance.set(agentId, { state: 'gone', hostname, sinceMs: clock.wallMs(), unusedSinceMs });
     log.warn('marking agent as gone', { agentId });
     const services = catalog.listener?.listServicesOn(agentId) ?? [];
     const lostVolumes = ledger.reservations.volumesOn(agentId).map((volume) => {

@@ -12,6 +12,7 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
+import type { TombstoneTable } from '../model/tombstones.ts';
 
 /**
  * Data of `/mesozoo/maintenance/<agent>`. Times are wall times, so that they are valid under the
@@ -33,9 +34,15 @@ const record = z.discriminatedUnion('state', [
     thenGone: z.boolean().optional(),
     reason: z.string().optional(),
   }),
-  z.object({ state: z.literal('gone'), hostname: z.string(), sinceMs: z.number() }),
+  z.object({
+    state: z.literal('gone'),
+    hostname: z.string(),
+    sinceMs: z.number(),
+    unusedSinceMs: z.number().optional(),
+  }),
 ]);
 export type MaintenanceRecord = z.output<typeof record>;
+type GoneRecord = Extract<MaintenanceRecord, { state: 'gone' }>;
 export type DrainRecord = Extract<MaintenanceRecord, { state: 'draining' }>;
 
 /** Returns the wall time by which a new task must reach its limit; 0 if the drain allows none. */
@@ -57,15 +64,13 @@ export function toDrainView(drain: DrainRecord, nowMs: number): DrainView {
   };
 }
 
-export class MaintenanceStore {
+export class MaintenanceStore implements TombstoneTable<AgentId> {
+  /** The monotonic time at which each gone agent was last heard. */
+  readonly rejectedAtMs = new Map<AgentId, number>();
   private readonly records = new Map<AgentId, MaintenanceRecord>();
   private readonly znodes = new RecordStore(treePaths.maintenance);
   private readonly restarting = new Set<AgentId>();
   private readonly restartZnodes = new RecordStore(treePaths.restarts);
-
-  get drainCount(): number {
-    return this.records.size;
-  }
 
   all(): Iterable<readonly [AgentId, MaintenanceRecord]> {
     return this.records;
@@ -84,12 +89,17 @@ export class MaintenanceStore {
     return this.records.get(agentId)?.state === 'gone';
   }
 
-  /** Throws BAD_REQUEST without changing anything if there are too many records. */
+  get drainCount(): number {
+    return this.records.size - this.listTombstones().length;
+  }
+
+  /** Throws BAD_REQUEST without changing anything if too many agents are drained. */
   set(agentId: AgentId, found: MaintenanceRecord): void {
-    if (!this.records.has(agentId) && this.records.size >= limits.agentsInMaintenance)
+    const isNewDrain = found.state === 'draining' && !this.records.has(agentId);
+    if (isNewDrain && this.drainCount >= limits.agentsInMaintenance)
       throw new MesozooError(
         'BAD_REQUEST',
-        `the limit of ${limits.agentsInMaintenance} drained or gone agents is reached: undrain some first`,
+        `the limit of ${limits.agentsInMaintenance} drained agents is reached: undrain some first, or mark them as gone`,
       );
     this.records.set(agentId, found);
     this.znodes.put(agentId, found);
@@ -97,6 +107,22 @@ export class MaintenanceStore {
 
   remove(agentId: AgentId): void {
     if (this.records.delete(agentId)) this.znodes.delete(agentId);
+  }
+
+  listTombstones(): [AgentId, GoneRecord][] {
+    return [...this.records].filter(
+      (entry): entry is [AgentId, GoneRecord] => entry[1].state === 'gone',
+    );
+  }
+
+  setUnusedSince(agentId: AgentId, unusedSinceMs: number | undefined): void {
+    this.set(agentId, { ...(this.get(agentId) as GoneRecord), unusedSinceMs });
+  }
+
+  expire(agentId: AgentId): void {
+    this.remove(agentId);
+    this.setRestarting(agentId, false);
+    this.rejectedAtMs.delete(agentId);
   }
 
   isRestarting(agentId: AgentId): boolean {

@@ -82,7 +82,7 @@ Examples:
     .option('--observer', 'add an observer, which replicates and serves clients but does not vote')
     .addHelpText(
       'after',
-      '\nExamples:\n  mesozoo coord add\n  mesozoo coord add --observer\n  mesozoo coord add --data /var/tmp/five\n' +
+      '\nExamples:\n  mesozoo coord add\n  mesozoo coord add --observer\n  mesozoo coord add --data ~/five\n' +
         '  mesozoo coord add --server "server.4=coord-4:2888:3888;coord-4:2181"',
     );
   add.action(async ({ server, observer }: { server?: string; observer?: boolean }) =>

@@ -6,6 +6,7 @@
 import { appendFileSync, readlinkSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { tryReadText } from '../../basics/try-read.ts';
+import { replaceFileSync } from '../../storage/blocking-files.ts';
 
 /** A burst of launches shares one reading. */
 const READING_TTL_MS = 20;
@@ -15,6 +16,9 @@ const REMOTE_TYPE = /^(nfs4?|cifs|smb3|ceph|lustre|gpfs|beegfs|virtiofs|fuse(\..
 const REMOTE_SUFFIX = ' (remote)';
 /** These serve their purpose with or without a file system of their own. */
 const TEMPORARY_DIRECTORIES = ['/tmp', '/var/tmp'];
+
+/** Backup tools and container engines mount under a new name each time. */
+const UNMOUNTED_MAX = 1000;
 
 interface Mount {
   readonly id: string;
@@ -90,10 +94,23 @@ export class MountTable {
         if (this.remembered.includes(line)) continue;
         appendFileSync(this.file, `${line}\n`);
         this.remembered.push(line);
+        this.forgetSurplus();
       }
     } catch {
       // The disk is full. A later call tries again.
     }
+  }
+
+  /**
+   * Forgets the newest of the missing mounts. The oldest are those that last, such as /home, and one
+   * of them may be missing just now because its server is down.
+   */
+  private forgetSurplus(): void {
+    const mounted = new Set(this.mounts.map(toLine));
+    const surplus = this.remembered.filter((line) => !mounted.has(line)).slice(UNMOUNTED_MAX);
+    if (surplus.length === 0) return;
+    this.remembered = [...new Set(this.remembered).difference(new Set(surplus))];
+    replaceFileSync(this.file, `${this.remembered.join('\n')}\n`, { isSynced: true });
   }
 }
 

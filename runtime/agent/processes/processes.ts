@@ -78,6 +78,8 @@ import { PendingLaunch } from './pending-launch.ts';
 import { probe } from './probe.ts';
 import { type HostContext, ProcessTree } from './process-tree.ts';
 
+const TOUCH_INTERVAL_MS = 60_000;
+
 type Launched = ProcessIdentity | LaunchFailure;
 
 /** A command whose wrapper is connected to this process. */
@@ -114,7 +116,10 @@ export class LinuxProcesses implements Processes {
   /**
    * All sandboxes are stored under `root`, which is created if missing. Without `cgroups`, no
    * cgroup limits are enforced.
-   */
+   */ private readonly touchTimer = setInterval(() => {
+    for (const { started } of this.trees.values()) this.temporary.touch(started.run);
+  }, TOUCH_INTERVAL_MS).unref();
+
   constructor(root: string, log: Logger, cgroups?: CgroupManager) {
     this.root = resolve(root);
     this.hostContext = {
@@ -316,6 +321,7 @@ export class LinuxProcesses implements Processes {
 
   /** Stops watching; the commands keep running. */
   close(): void {
+    clearInterval(this.touchTimer);
     this.adopted.stop();
     for (const tree of this.trees.values()) tree.close();
     this.wrappers.close();

@@ -1,6 +1,6 @@
 /** Chooses a command's TMPDIR. The wrapper creates it, and removes it after the exit. */
 import { hash, randomUUID } from 'node:crypto';
-import { existsSync, lstatSync } from 'node:fs';
+import { existsSync, lstatSync, lutimesSync } from 'node:fs';
 import { loadLocalSecret } from '../../auth/secrets-file.ts';
 import { tryRead } from '../../basics/try-read.ts';
 import { findClosedAncestor } from '../../storage/traversable.ts';
@@ -49,6 +49,11 @@ export class TemporaryDirectories {
   find(run: string): TemporaryDirectory | undefined {
     const directory = [this.getExternalPath(run), getTemporaryOfRun(run)].find(existsSync);
     return directory === undefined ? undefined : { directory };
+  }
+
+  /** systemd-tmpfiles removes what has not been used in /tmp for ten days, and a task may run longer. */
+  touch(run: string): void {
+    tryRead(() => lutimesSync(this.getExternalPath(run), new Date(), new Date()));
   }
 
   /** Cleans up after a wrapper that was killed. */

@@ -71,7 +71,8 @@ export class CoordSettings {
   }
 
   /**
-   * Returns the write that brings this coord's record up to date, if any. The coord must have caught up.
+   * Returns the write that brings this coord's record up to date, or else deletes that of a removed
+   * coord, if any. The coord must have caught up.
    *
    * `foundBytes` survives a restart. Otherwise a client could fill the tree, wait for a restart,
    * and fill the new headroom too.
@@ -83,6 +84,8 @@ export class CoordSettings {
   ): ZnodeOperation | undefined {
     // A new cluster has no system znodes yet, so our record would have no parent.
     if (this.own === undefined || state.exists(treePaths.root) === undefined) return undefined;
+    const removed = listRemovedMembers(state);
+    if (removed.includes(this.member)) return undefined;
     const { capacityBytes, limitBytes, requiresLogin } = this.own;
     const stored = readCoordRecord(state, this.member, clusterId);
     const foundBytes = stored && stored.limitBytes === limitBytes ? stored.foundBytes : clientBytes;
@@ -93,12 +96,22 @@ export class CoordSettings {
       requiresLogin,
       foundBytes,
     });
-    if (text === JSON.stringify(stored)) return undefined;
+    if (text === JSON.stringify(stored)) {
+      const path = removed.map(treePaths.coord).find((one) => state.exists(one)?.numChildren === 0);
+      return path === undefined ? undefined : { kind: 'delete', path, version: -1 };
+    }
     const [path, data] = [treePaths.coord(this.member), Buffer.from(text)];
     if (state.exists(path) !== undefined) return { kind: 'set', path, data, version: -1 };
     const acl = systemAcl(this.systemDigest);
     return { kind: 'create', path, data, acl, ephemeral: false, sequential: false };
   }
+}
+
+/** Leaves out the numbers above the highest member's, because such a coord may be joining. */
+function listRemovedMembers({ configuration }: ZnodeState): MemberId[] {
+  const ids = [...configuration.members, ...(configuration.observers ?? [])].map(({ id }) => id);
+  const all = Array.from({ length: Math.max(0, ...ids) }, (_, index) => (index + 1) as MemberId);
+  return all.filter((id) => !ids.includes(id));
 }
 
 function readCoordRecord(

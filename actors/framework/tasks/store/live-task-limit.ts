@@ -16,7 +16,7 @@ const liveTaskLimit = new SharedLimit({
 export class LiveTaskLimit {
   /** The sets of secrets that live tasks use, by id. */
   readonly secretSets = new Map<string, { readonly owner: string; readonly tasks: number }>();
-  private readonly counts = new OwnerCounts();
+  readonly counts = new OwnerCounts();
   private readonly getHolder: (owner: string) => Holder;
 
   constructor(getHolder: (owner: string) => Holder) {

@@ -6,6 +6,7 @@
 import type { CoordClient } from '#actors/client/contract.ts';
 import { followUsers, type Users } from '#actors/client/watches/known-users.ts';
 import type { Clock } from '#actors/ports/actor.ts';
+import type { RemovedNames } from '#actors/shared/auth/removed-names.ts';
 import { deriveLogins, hasPassword } from '#actors/shared/auth/user-logins.ts';
 import { passwordSha256 } from '#actors/shared/auth/user-password.ts';
 import type { HttpLogins } from '#actors/shared/http/server.ts';
@@ -23,6 +24,7 @@ export class MasterAuthenticator implements HttpLogins {
   private readonly digest: SecretSource;
   private readonly waiting = new Set<() => void>();
   private users: Users | undefined;
+  private expired: RemovedNames | undefined;
   private watch: { stop(): void } | undefined;
 
   constructor(clock: Clock, digest: SecretSource) {
@@ -33,7 +35,8 @@ export class MasterAuthenticator implements HttpLogins {
   /** Called for each new coord session. */
   follow(client: CoordClient): void {
     this.stop();
-    this.watch = followUsers(client, (users) => {
+    this.watch = followUsers(client, (users, expired) => {
+      this.expired = expired;
       this.users = users;
       for (const answer of [...this.waiting]) answer();
     });
@@ -75,7 +78,8 @@ export class MasterAuthenticator implements HttpLogins {
     // The principal may be a user; the leader will check.
     if (this.users === undefined) return name;
     const record = this.users.get(name);
-    if (record === undefined) return LOCAL_USER;
+    if (record === undefined)
+      return name !== LOCAL_USER && this.expired!.has(name) ? undefined : LOCAL_USER;
     return record.isRemoved ? undefined : name;
   }
 }

@@ -1,0 +1,88 @@
+/** The records of removed users and gone agents expire, count against no limit, and grant nothing. */
+import { expect, test } from 'vitest';
+import { limits } from '#protocol/core/limits.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import { SmallCluster } from '../testing/small-cluster.ts';
+
+function start(clusterVersion?: string) {
+  const cluster = new SmallCluster(clusterVersion);
+  const master = cluster.master('m1');
+  cluster.lead(master);
+  const passDays = (days: number) => {
+    for (let day = 0; day < days; day++) {
+      cluster.world.clock.suspend(86_400_000);
+      cluster.run(10_000);
+    }
+  };
+  const list = (parent: string) =>
+    [...cluster.coord.nodes.keys()].flatMap((path) => path.split(`${parent}/`).slice(1));
+  const addAndRemove = (name: string) => {
+    expect(cluster.refusal('user.add', { name })).toBeUndefined();
+    cluster.ask('user.remove', { name });
+  };
+  return { cluster, master, passDays, list, addAndRemove };
+}
+
+test('removed users do not count against the limit, and all of them expire', () => {
+  const { passDays, list, addAndRemove } = start();
+  for (let index = 0; index < limits.users + 10; index++) addAndRemove(`student${index}`);
+  passDays(1);
+  expect(list(treePaths.users)).toHaveLength(limits.users);
+  passDays(9);
+  expect(list(treePaths.users)).toEqual([]);
+});
+
+test("a removed user's record stays until a week after the last task", () => {
+  const { cluster, master, passDays, list } = start();
+  cluster.ask('user.add', { name: 'ada' });
+  const { taskId } = cluster.ask('as.ada.task.submit', { name: 'waits', command: 'true' });
+  expect(taskId).toBeDefined();
+  cluster.ask('user.remove', { name: 'ada' });
+  passDays(20);
+  cluster.ask('task.kill', { taskId });
+  passDays(6);
+  expect(list(treePaths.users)).toEqual(['ada']);
+  cluster.failOver(master);
+  passDays(4);
+  expect(list(treePaths.users)).toEqual([]);
+});
+
+test.each([false, true])('an expired user is no unknown principal (damage: %s)', (isDamaged) => {
+  const { cluster, master, passDays, list, addAndRemove } = start();
+  const logIn = (name: string) => cluster.ask('agent.request.login', { name }).owner;
+  addAndRemove('ada');
+  passDays(8);
+  expect(list(treePaths.users)).toEqual([]);
+  if (isDamaged) cluster.coord.write('set', { path: treePaths.removedUsers, data: '"AAAA"' });
+  cluster.failOver(master);
+  expect([logIn('ada'), logIn('marathon')]).toEqual([undefined, isDamaged ? undefined : 'local']);
+  cluster.ask('user.add', { name: 'ada' });
+  expect(logIn('ada')).toBe('ada');
+});
+
+test('no user expires while release 1.3, which would admit the name again, may return', () => {
+  const { passDays, list, addAndRemove } = start('1.3');
+  addAndRemove('ada');
+  passDays(9);
+  expect(list(treePaths.users)).toEqual(['ada']);
+});
+
+test('gone agents block no drain and expire, except one that still tries to register', () => {
+  const { cluster, master, passDays, list } = start();
+  const [running] = ['a1', 'a2'].map((id) => cluster.agent(id, master));
+  cluster.run(100);
+  cluster.ask('cluster.gone', { agentId: 'a1' });
+  // As release 1.3 wrote them.
+  const data = JSON.stringify({ state: 'gone', hostname: 'cloud', sinceMs: 0 });
+  for (let index = 0; index < limits.agentsInMaintenance; index++)
+    cluster.coord.write('create', { path: `${treePaths.maintenance}/cloud${index}`, data });
+  cluster.failOver(master);
+  cluster.run(5_000);
+  expect(cluster.refusal('cluster.drain', { agentId: 'a2' })).toBeUndefined();
+  for (let day = 0; day < 20; day++) {
+    running!.restart();
+    passDays(1);
+  }
+  expect(list(treePaths.maintenance)).toEqual(['a1', 'a2']);
+  expect(cluster.ask('cluster.agents', {}).agents).toHaveLength(2);
+});
