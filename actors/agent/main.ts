@@ -223,6 +223,7 @@ void runProcess({
       sandboxes,
       discard: (directory) => processes.trash.add(directory),
       runAsRoot: processes.runAsRoot,
+      images: processes.pulledImages,
       limits: config,
     });
     return {

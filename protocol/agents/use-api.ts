@@ -1,7 +1,8 @@
-/** The endpoint on which an agent asks the leader what it may delete (decision 161). */
+/** The endpoints on which an agent asks the leader what it may delete (decision 161). */
 
 import { z } from 'zod';
 import { defineEndpoint, replyType } from '../core/endpoint.ts';
+import { limits } from '../core/limits.ts';
 import { EVICTIONS_MAX, type UseReply } from '../tasks/in-use.ts';
 
 export const clockReport = z.object({ wallMs: z.number(), isProven: z.boolean() });
@@ -21,6 +22,19 @@ export const useEndpoints = {
         .describe('The numbers of the tasks whose artifacts it has deleted for lack of space'),
     }),
     reply: replyType<UseReply>(),
+    permission: 'agent',
+    audit: 'none',
+    webUi: false,
+  }),
+  'agent.request.images': defineEndpoint({
+    description: 'Tells an agent which of its images a task, schedule or kept version needs.',
+    request: z.strictObject({
+      names: z
+        .array(z.string())
+        .max(limits.listPage)
+        .describe('Ids, and names with a tag or digest'),
+    }),
+    reply: replyType<{ readonly needed: readonly string[] }>(),
     permission: 'agent',
     audit: 'none',
     webUi: false,

@@ -16,6 +16,7 @@ const mayAccessFiles = {
     'file-readers/sandbox-operations.ts',
     ...['archives', 'download', 'tree', 'worker-main'].map((name) => `fetcher/${name}.ts`),
   ],
+  'only the times of an entry of /tmp, without following a link': ['sandbox/temporary.ts'],
   'before the account gets the directory': [
     'fetcher/fetcher.ts',
     'host/volume-directories.ts',

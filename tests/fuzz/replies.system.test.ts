@@ -41,7 +41,7 @@ describe('Docker', () => {
 
   async function pullImage() {
     const { Config } = await ensureImage(
-      engine,
+      { engine, pulled: { markUsed: ignore, recordPull: (_name, _signal, pull) => pull() } },
       { image: 'i', alwaysPull: true } as ImageSpec,
       signal,
     );
@@ -67,7 +67,10 @@ describe('Docker', () => {
   const routes: Record<string, [reply: string, call: () => Promise<unknown>]> = {
     '/containers/json': ['[{"Id":"c","Names":["/a"]}]', () => inventory.sweep()],
     '/containers/create': ['{"Id":"c"}', () => inventory.create('a', {})],
-    '/images/i/json': ['{"Config":{"Cmd":["sh"],"Entrypoint":null,"Env":["A=b"]}}', pullImage],
+    '/images/i/json': [
+      '{"Id":"i","Config":{"Cmd":["sh"],"Entrypoint":null,"Env":["A=b"]}}',
+      pullImage,
+    ],
     '/images/create': ['{"status":"Pulling"}\r\n{"progressDetail":{}}\r\n', pullImage],
     '/containers/c/json': [
       '{"State":{"Status":"exited","Running":false,"ExitCode":1,"OOMKilled":false}}',

@@ -172,6 +172,7 @@ const agentEndpoints = [
   'agent.request.inputs',
   'agent.request.login',
   'agent.request.task',
+  'agent.request.images',
   'agent.request.use',
 ];
 

@@ -2,6 +2,7 @@
 
 import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
 import { createImageProblem, type Problem } from '#protocol/cluster/problems.ts';
+import { normalizeImageName } from '#protocol/services/spec/images.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { ServiceHost } from '../../client/system/service-host.ts';
 import { listLiveVersions, type Service } from '../services/model/records.ts';
@@ -32,6 +33,19 @@ export class ImageTasks {
     else owned.tasks.add(task);
     if (owned.tasks.size === 0) this.byOwner.delete(task.owner);
     else this.byOwner.set(task.owner, owned);
+  }
+
+  /** Returns the normalized names and ids of the images that tasks, schedules and rollbacks need. */
+  listNeeded(services: Iterable<Service>, schedules: Iterable<Schedule>): Set<string> {
+    const names = new Set<string | undefined>();
+    for (const { tasks } of this.byOwner.values())
+      for (const { request } of tasks) names.add(request.image);
+    for (const { definition } of schedules)
+      for (const { request } of listScheduledTasks(definition)) names.add(request.image);
+    for (const { volatile } of services)
+      for (const { request, image } of volatile.versions.values())
+        names.add(image?.id ?? request.image).add(image?.digest);
+    return new Set([...names].flatMap((name) => (name ? normalizeImageName(name) : [])));
   }
 
   /** Call before each flush. Replaces the requests of owners whose permission has changed. */

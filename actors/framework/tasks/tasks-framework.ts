@@ -190,7 +190,19 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     });
     const ofTasks = acceptTaskNumbers(taskStore, createTaskHandlers(this, this.subjects));
     const others = { ...createCronHandlers(this), ...this.services.handlers };
-    this.handlers = { ...acceptOwnJobRequests(this, ofTasks), ...others };
+    this.handlers = {
+      ...acceptOwnJobRequests(this, ofTasks),
+      ...others,
+      'agent.request.images': ({ names }) => ({ needed: this.findNeededImages(names) }),
+    };
+  }
+
+  private findNeededImages(names: readonly string[]): readonly string[] {
+    // A new leader has not seen all of its tasks yet.
+    if (this.isCatchingUp()) return names;
+    const services = this.services.store.services.values();
+    const needed = this.imageTasks.listNeeded(services, this.schedules.store.byName.values());
+    return names.filter((name) => needed.has(name));
   }
 
   resolveTaskId(text: string): string {

@@ -67,5 +67,6 @@ export type EndpointsIn<Area extends string> = Extract<EndpointName, `${Area}.${
 export type BundledEndpoint =
   | Exclude<EndpointsIn<'task' | 'cron' | 'service' | 'config'>, 'task.stats'>
   | 'agent.request.inputs'
+  | 'agent.request.images'
   | 'agent.request.use'
   | 'agent.request.task';

@@ -79,6 +79,14 @@ export function getRepository(name: string): string {
   return name.replace(/@.*/, '').replace(/:[^/]*$/, '');
 }
 
+/** Gives all spellings of a name one form: `docker.io/library/debian` becomes `debian:latest`. */
+export function normalizeImageName(name: string): string {
+  const short = name.replace(/^((index\.)?docker\.io\/)?(library\/)?/, '');
+  const digest = short.split('@')[1];
+  if (digest !== undefined) return `${getRepository(short)}@${digest}`;
+  return getRepository(short) === short ? `${short}:latest` : short;
+}
+
 /** Returns the name that denotes this image and no other. */
 export function getImageReference({ id, digest }: ResolvedImage): string {
   return digest ?? id;

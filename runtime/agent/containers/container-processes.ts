@@ -59,6 +59,7 @@ import { KeptImages } from './docker/kept-images.ts';
 import { type PreparationDeps, prepareContainer } from './docker/prepare-image.ts';
 import type { PrivateNetworks } from './docker/private-networks.ts';
 import { type EngineProfile, listEngineCapabilities } from './docker/profile.ts';
+import type { PulledImages } from './docker/pulled-images.ts';
 import { createRunAsRoot } from './docker/root-programs.ts';
 import { toLaunchFailure } from './launch/failure.ts';
 import { addWorkingDirectory, buildSourceCreationLines, findMounts } from './launch/mounts.ts';
@@ -74,6 +75,7 @@ export class ContainerProcesses extends LinuxProcesses {
   readonly engine: Engine;
   readonly networks: PrivateNetworks;
   readonly images: KeptImages;
+  readonly pulledImages: PulledImages;
   readonly runAsRoot: RunAsRoot;
   private readonly sandboxesRoot: string;
   private readonly docker: PreparationDeps;
@@ -94,8 +96,15 @@ export class ContainerProcesses extends LinuxProcesses {
     super(root, log, cgroups);
     this.sandboxesRoot = resolve(root);
     const agent = `${hostname()}:${this.sandboxesRoot}`;
-    this.docker = createDockerDeps(options, agent, log, this.closing.signal);
+    this.docker = createDockerDeps(
+      options,
+      agent,
+      join(this.sandboxesRoot, '.images'),
+      log,
+      this.closing.signal,
+    );
     this.engine = this.docker.engine;
+    this.pulledImages = this.docker.pulled;
     this.networks = this.docker.networks;
     this.images = new KeptImages(this.docker.engine, agent, log);
     this.runAsRoot = this.trash.runAsRoot = createRunAsRoot(this.docker);
@@ -110,8 +119,8 @@ export class ContainerProcesses extends LinuxProcesses {
   }
 
   fetchImage(request: ImageRequest, done: (result: ImageResult) => void): void {
-    const { engine, closed } = this.docker;
-    void fetchImage(engine, this.images, request, closed).then(this.guardUntilClosed(done));
+    const { docker, images } = this;
+    void fetchImage(docker, images, request, docker.closed).then(this.guardUntilClosed(done));
   }
 
   /**

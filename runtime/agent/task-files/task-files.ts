@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { join, resolve } from 'node:path';
 import { LOGIN_QUERY_TIMEOUT_MS } from '#actors/agent/exec/exec-sessions.ts';
 import { createRequestClient, type RequestClient } from '#actors/client/request-client.ts';
+import { getTrustedClock } from '#actors/core/retention-clock.ts';
 import type { HttpResponse, Ports, Subscription } from '#actors/ports/actor.ts';
 import type { AttemptExit, TaskFiles, Transfer } from '#actors/ports/task-files.ts';
 import type { Seal } from '#actors/shared/auth/seal.ts';
@@ -14,6 +15,7 @@ import { publishReply } from '#actors/shared/replies.ts';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { detectFormat } from '#protocol/core/codec.ts';
 import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { CallReply } from '#protocol/nats/calls.ts';
 import { isReplySubject, type Subjects } from '#protocol/nats/subjects.ts';
 import { finishPattern } from '#protocol/tasks/spec/file-patterns.ts';
@@ -26,9 +28,11 @@ import {
 } from '#protocol/tasks/spec/task-files.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import { getCurrentAccount } from '../../auth/current-account.ts';
+import { tryRead } from '../../basics/try-read.ts';
 import type { HttpTls } from '../../net/http/tls-port.ts';
 import type { ProcessConfig } from '../../process/config.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
+import type { PulledImages } from '../containers/docker/pulled-images.ts';
 import { Fetcher } from '../fetcher/fetcher.ts';
 import { isFull, toFileError } from '../file-readers/file-errors.ts';
 import { ReaderPool } from '../file-readers/reader-pool.ts';
@@ -52,6 +56,7 @@ import { createSandboxFiles } from './sandbox-files.ts';
 import { FileServer, type ServerDeps } from './server.ts';
 
 const MIB = 1024 * 1024;
+const IMAGES_QUERY_TIMEOUT_MS = 5_000;
 const statuses: Partial<Record<ErrorCode, number>> = {
   AUTH_FAILED: 403,
   NOT_ALLOWED: 403,
@@ -61,6 +66,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
 
 export interface TaskFilesOptions extends Pick<ServerDeps, 'runAsRoot'> {
   readonly data: string;
+  readonly images?: PulledImages;
   readonly subjects: Subjects;
   readonly seal: Seal;
   /** The advertised URL of the agent's HTTP port; undefined if it has none. */
@@ -204,17 +210,36 @@ export class LocalTaskFiles implements TaskFiles {
     );
 
   reclaimDisk(): number {
-    const missingBytes = () => measureDiskSpace(this.options.sandboxes).missingBytes;
+    const missingBytes = (path = this.options.sandboxes) => measureDiskSpace(path).missingBytes;
     try {
       adjustReserve(this.options.data);
-      if (missingBytes() === 0) return 0;
       this.fetcher.cache.evict(missingBytes());
+      // What can be fetched again goes before anybody's output.
+      const isCollectingImages = this.options.images?.collect({
+        clock: this.ports.clock,
+        trustedClock: getTrustedClock(this.ports),
+        isSpaceShort: (engineDirectory) =>
+          Boolean(missingBytes() || tryRead(() => missingBytes(engineDirectory))),
+        findNeeded: (names) => this.findNeededImages(names),
+      });
+      if (isCollectingImages || missingBytes() === 0) return 0;
       this.freeFullDisk();
       return missingBytes();
     } catch (error) {
       this.warn(error as Error);
       return 0;
     }
+  }
+
+  /** Rejects if no leader answers. One of release 1.3 does not know the request. */
+  private async findNeededImages(all: readonly string[]): Promise<string[]> {
+    const needed: string[] = [];
+    for (let start = 0; start < all.length; start += limits.listPage) {
+      const names = all.slice(start, start + limits.listPage);
+      const options = { deadlineMs: IMAGES_QUERY_TIMEOUT_MS };
+      needed.push(...(await this.requests.call('agent.request.images', { names }, options)).needed);
+    }
+    return needed;
   }
 
   /**

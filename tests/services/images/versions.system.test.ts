@@ -3,7 +3,12 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { silentLog } from '#actors/testing/silent-log.ts';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import { ensureImage } from '#runtime/agent/containers/docker/images.ts';
 import { KeptImages } from '#runtime/agent/containers/docker/kept-images.ts';
+import {
+  type CollectionDeps,
+  PulledImages,
+} from '#runtime/agent/containers/docker/pulled-images.ts';
 import { ensureCredentialHelper } from '../../prerequisites/docker.ts';
 import { ImageHost } from './host.ts';
 
@@ -67,6 +72,45 @@ test("an agent's tag keeps an image until that agent releases it", async () => {
   expect(await host.engine.find(`GET /images/${id}/json`)).toBeDefined();
   await own!.retain([]);
   expect(await host.engine.find(`GET /images/${id}/json`)).toBeUndefined();
+}, 300_000);
+
+test('an agent removes only images that it has pulled and that nothing needs', async () => {
+  const { engine } = host;
+  const repository = `${await host.startRegistry()}/shop`;
+  const tags = ['created', 'earlier', 'needed', 'old', 'recent', 'tagged'];
+  const images = tags.map((tag) => `${repository}:${tag}`);
+  for (const image of images) await host.build(image, [...GOOD, `ENV NAME=${image}`]);
+  await host.docker('push', '--all-tags', repository);
+  await host.docker('rmi', ...images.filter((image) => !image.endsWith('earlier')));
+  const open = () => new PulledImages(engine, `${host.directory}/pulled`, silentLog);
+  let pulled = open();
+  const use = (image: string, alwaysPull = false) =>
+    ensureImage({ engine, pulled }, { image, alwaysPull }, new AbortController().signal);
+  for (const image of images) await use(image, true);
+  await host.docker('tag', `${repository}:tagged`, 'mine');
+  await host.docker('create', `${repository}:created`);
+  const collect = async (day: number, overrides: Partial<CollectionDeps> = {}) => {
+    const nowMs = () => day * 86_400_000;
+    const deps = {
+      clock: { uptimeMs: nowMs, monotonicMs: nowMs },
+      trustedClock: { nowMs, stampMs: nowMs },
+      isSpaceShort: () => false,
+      findNeeded: async (names: string[]) => names.filter((name) => name.endsWith(':needed')),
+      ...overrides,
+    };
+    await poll(async () => pulled.collect(deps)).toBe(false);
+    const left = await host.docker('images', '--format={{.Tag}}', repository);
+    return tags.filter((tag) => !left.includes(tag));
+  };
+
+  expect(await collect(0)).toEqual([]);
+  pulled = open();
+  await use(`${repository}:recent`);
+  expect(await collect(8, { findNeeded: () => Promise.reject(new Error('no leader')) })).toEqual(
+    [],
+  );
+  expect(await collect(9)).toEqual(['old']);
+  expect(await collect(10, { isSpaceShort: () => true })).toEqual(['old', 'recent']);
 }, 300_000);
 
 test('a failed pull stops nothing, and a rollback returns to the digest', async () => {

@@ -60,7 +60,10 @@ export function createTaskHandlers(
   framework: TaskComponents,
   subjects: Subjects,
 ): EndpointHandlers<
-  Exclude<BundledEndpoint, EndpointsIn<'cron' | 'service' | 'config'> | 'agent.request.task'>
+  Exclude<
+    BundledEndpoint,
+    EndpointsIn<'cron' | 'service' | 'config'> | 'agent.request.task' | 'agent.request.images'
+  >
 > {
   const { taskStore, lifecycle, metricsCollector, output, directories, deps, archiver, health } =
     framework;

@@ -41,10 +41,11 @@ test.each([
   // Principals from the credentials file.
   ['ada', undefined, 'ada'],
   ['gone', undefined, undefined],
+  ['expired', undefined, undefined],
   ['marathon', undefined, 'local'],
 ])('%s with the password of the nonce %j is %s', (name, nonce, owner) => {
   const { tree, told: results, ask: authenticate } = setUp();
-  tree.set(users);
+  tree.set(users, ['expired']);
   authenticate(name, nonce);
   expect(results).toEqual([owner]);
 });

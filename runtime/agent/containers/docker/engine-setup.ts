@@ -5,6 +5,7 @@ import { ContainerInventory } from './inventory.ts';
 import type { PreparationDeps } from './prepare-image.ts';
 import { PrivateNetworks } from './private-networks.ts';
 import { type EngineProfile, EngineProfiler } from './profile.ts';
+import { PulledImages } from './pulled-images.ts';
 
 const ENGINE_OUTAGE_MS = 120_000;
 
@@ -21,6 +22,7 @@ export interface ContainerOptions {
 export function createDockerDeps(
   options: ContainerOptions,
   agent: string,
+  imagesFile: string,
   log: Logger,
   closed: AbortSignal,
 ): PreparationDeps {
@@ -29,7 +31,8 @@ export function createDockerDeps(
   const inventory = new ContainerInventory(engine, agent, log);
   const networks = new PrivateNetworks(engine, inventory, log);
   const profiler = new EngineProfiler(engine, options.acceptsAnyEngine === true);
-  return { engine, profiler, inventory, networks, log, engineOutageMs, closed };
+  const pulled = new PulledImages(engine, imagesFile, log);
+  return { engine, pulled, profiler, inventory, networks, log, engineOutageMs, closed };
 }
 
 /** Returns the reason if the engine cannot put a container into a cgroup with idle priority. */

@@ -16,10 +16,10 @@ import {
   type ImageDeclarations,
   type ImageRequest,
   type ImageResult,
+  normalizeImageName,
   resolvedImage,
 } from '#protocol/services/spec/images.ts';
-import type { Engine } from './engine.ts';
-import { ensureImage, isInRegistry } from './images.ts';
+import { ensureImage, type ImageDeps, isInRegistry } from './images.ts';
 import type { KeptImages } from './kept-images.ts';
 
 const words = nullish(list(anyText));
@@ -57,7 +57,7 @@ const reply = record({
 
 /** Never rejects. */
 export async function fetchImage(
-  engine: Engine,
+  { engine, pulled }: ImageDeps,
   kept: KeptImages,
   { name, pull }: ImageRequest,
   closed: AbortSignal,
@@ -66,7 +66,7 @@ export async function fetchImage(
   const signal = AbortSignal.any([closed]);
   try {
     if (pull !== 'never')
-      await ensureImage(engine, { image: name, alwaysPull: pull === 'always' }, signal);
+      await ensureImage({ engine, pulled }, { image: name, alwaysPull: pull === 'always' }, signal);
     const found = await engine.find(`GET /images/${name}/json`, { signal, reply });
     // This host lacks the image, and the master has asked us not to pull it.
     if (found === undefined) return {};
@@ -94,8 +94,7 @@ export async function fetchImage(
 
 /** A digest of another repository does not count: other agents may have no access to that one. */
 function findDigest(name: string, repoDigests: readonly string[]): string | undefined {
-  const shorten = (one: string) =>
-    getRepository(one).replace(/^((index\.)?docker\.io\/)?(library\/)?/, '');
+  const shorten = (one: string) => getRepository(normalizeImageName(one));
   const own = name.includes('@') ? name : repoDigests.find((one) => shorten(one) === shorten(name));
   return own && `${getRepository(name)}@${own.split('@')[1]}`;
 }

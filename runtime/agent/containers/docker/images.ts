@@ -8,11 +8,13 @@ import type { ImageSpec } from '#actors/ports/containers.ts';
 import { anyText, type Checked, list, nullish, optional, record } from '#protocol/core/checks.ts';
 import { findLogin } from './credentials.ts';
 import { type Engine, EngineError, type RequestOptions } from './engine.ts';
+import type { PulledImages } from './pulled-images.ts';
 
 const REGISTRY_REPLY_MS = 10_000;
 
 const words = nullish(list(anyText));
 const inspectedImage = record({
+  Id: anyText,
   Config: nullish(
     record({
       Cmd: words,
@@ -25,14 +27,20 @@ const inspectedImage = record({
 });
 export type Image = Checked<typeof inspectedImage>;
 
+export interface ImageDeps {
+  readonly engine: Engine;
+  readonly pulled: Pick<PulledImages, 'markUsed' | 'recordPull'>;
+}
+
 /** Rejects with EngineError. */
 export async function ensureImage(
-  engine: Engine,
+  { engine, pulled }: ImageDeps,
   { image, alwaysPull }: Pick<ImageSpec, 'image' | 'alwaysPull'>,
   signal: AbortSignal,
 ): Promise<Image> {
   const route = `GET /images/${image}/json`;
   const found = await engine.find(route, { signal, reply: inspectedImage });
+  if (found !== undefined) pulled.markUsed(found.Id);
   if (found !== undefined && !alwaysPull) return found;
   if (image.startsWith('sha256:') && found === undefined)
     throw new EngineError(
@@ -42,12 +50,14 @@ export async function ensureImage(
   // A killed task does not wait for a helper that hangs.
   const killed = aborted(signal, login).then(() => Promise.reject(signal.reason));
   const { headers, advice } = await Promise.race([login, killed]);
-  await pull(engine, image, { signal, headers }).catch(({ message }: Error) => {
-    throw new EngineError(
-      `the image ${image} could not be pulled: check its name and tag; ${advice} (${message})`,
-    );
+  return pulled.recordPull(image, signal, async () => {
+    await pull(engine, image, { signal, headers }).catch(({ message }: Error) => {
+      throw new EngineError(
+        `the image ${image} could not be pulled: check its name and tag; ${advice} (${message})`,
+      );
+    });
+    return engine.request(route, { signal, reply: inspectedImage });
   });
-  return engine.request(route, { signal, reply: inspectedImage });
 }
 
 /** Whether its registry confirms the image now. A registry refuses an unknown repository like a wrong login. */

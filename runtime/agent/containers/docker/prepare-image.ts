@@ -13,21 +13,24 @@ import { findProgram } from '../../linux/programs.ts';
 import type { LaunchContext, PreparedLaunch } from '../launch/prepared.ts';
 import type { ContainerDeps } from './container.ts';
 import { createBody } from './create-body.ts';
+import type { EngineError } from './engine.ts';
 import { chooseUserMode, shareSandbox } from './image-user.ts';
 import { ensureImage } from './images.ts';
 import type { PrivateNetworks } from './private-networks.ts';
 import type { EngineProfiler } from './profile.ts';
+import type { PulledImages } from './pulled-images.ts';
 import { explainWritableSubmounts } from './read-only-mounts.ts';
 import { prepareVolumes } from './volume-preparation.ts';
 
 export interface PreparationDeps extends ContainerDeps {
   readonly networks: PrivateNetworks;
+  readonly pulled: PulledImages;
   readonly profiler: EngineProfiler;
 }
 
 /** Rejects with LAUNCH_FAILED. */
 export async function prepareContainer(
-  { engine, inventory, networks, profiler }: PreparationDeps,
+  { engine, inventory, networks, profiler, pulled }: PreparationDeps,
   spec: LaunchSpec,
   container: ImageSpec,
   context: LaunchContext & { readonly cgroupParent?: string },
@@ -49,7 +52,7 @@ export async function prepareContainer(
     formatInputMode(spec),
     ...buildPreludeArgs(spec, hostContext),
   ];
-  const image = await ensureImage(engine, container, signal);
+  const image = await ensureImage({ engine, pulled }, container, signal);
   const { Cmd, Entrypoint } = image.Config ?? {};
   if (![spec.argv, container.entrypoint, Cmd, Entrypoint].some((words) => words?.length))
     throw new MesozooError(
@@ -71,7 +74,13 @@ export async function prepareContainer(
     mounts,
   });
   const warning = await explainWritableSubmounts(engine, body.HostConfig);
-  const id = await networks.createContainer(spec.sandbox, body, container);
+  const create = () => networks.createContainer(spec.sandbox, body, container);
+  const id = await create().catch(async (error: EngineError) => {
+    if (error.status !== 404) throw error;
+    // An agent of this engine may have removed the image since we found it.
+    await ensureImage({ engine, pulled }, container, signal);
+    return create();
+  });
   const { network, published } = container;
   return {
     created: {
