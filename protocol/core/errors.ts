@@ -268,7 +268,7 @@ export const errorCatalogue = {
   },
   AGENT_GONE: {
     definite: true,
-    meaning: 'the agent was marked as gone; its id cannot register again',
+    meaning: 'the agent was marked as gone; its id cannot register until that expires',
   },
   NO_HOST: { definite: true, meaning: 'the host is not part of the cluster' },
   JOIN_TOKEN_REJECTED: {
