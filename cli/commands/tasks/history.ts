@@ -48,5 +48,5 @@ function formatHistory(view: HistoryView): string {
   const others = isEmpty
     ? '; there are no others.\n'
     : `; the others are on the masters' disks:\n\n${rows}`;
-  return `Ended tasks are kept for ${formatDuration(keptMs)}, up to ${formatMebibytes(bytesMax / MIB)}; mesozoo ps --all lists them.\nThey can be retried for ${formatDuration(retryMs)}.\nThe latest ${tasksInTree} are in the znode tree${others}`;
+  return `Ended tasks are kept for ${formatDuration(keptMs)}, up to ${formatMebibytes(bytesMax / MIB)}; mesozoo ps --all lists them.\nThey can be retried for ${formatDuration(retryMs)}. The latest ${tasksInTree} are in the znode tree${others}`;
 }
