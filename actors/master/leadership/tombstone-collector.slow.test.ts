@@ -86,3 +86,15 @@ test('gone agents block no drain and expire, except one that still tries to regi
   expect(list(treePaths.maintenance)).toEqual(['a1', 'a2']);
   expect(cluster.ask('cluster.agents', {}).agents).toHaveLength(2);
 });
+
+test('a record from a clock that was years ahead expires a week after the correction', () => {
+  const { cluster, master, passDays, list } = start();
+  const data = JSON.stringify({ state: 'gone', hostname: 'h', sinceMs: 0, unusedSinceMs: 9e12 });
+  cluster.coord.write('create', { path: treePaths.maintenance, data: '' });
+  cluster.coord.write('create', { path: `${treePaths.maintenance}/a1`, data });
+  cluster.failOver(master);
+  passDays(6);
+  expect(list(treePaths.maintenance)).toEqual(['a1']);
+  passDays(3);
+  expect(list(treePaths.maintenance)).toEqual([]);
+});

@@ -42,13 +42,15 @@ export class TombstoneCollector {
     tombstones.sort(([, a], [, b]) => (a.unusedSinceMs ?? 0) - (b.unusedSinceMs ?? 0));
     const named = new Set(references);
     const nowMs = this.kernel.trustedClock.nowMs();
+    // A later time than this was stored while the clock was ahead.
+    const stampMs = this.kernel.trustedClock.stampMs();
     let [count, changes] = [tombstones.length, 0];
     for (const [name, { unusedSinceMs }] of tombstones) {
       if (named.has(name)) {
         if (unusedSinceMs === undefined) continue;
         table.setUnusedSince(name, undefined);
-      } else if (unusedSinceMs === undefined)
-        table.setUnusedSince(name, this.kernel.trustedClock.stampMs());
+      } else if (unusedSinceMs === undefined || unusedSinceMs > stampMs)
+        table.setUnusedSince(name, stampMs);
       else if (nowMs - unusedSinceMs > RETENTION_MS || count > countMax) {
         table.expire(name);
         count -= 1;

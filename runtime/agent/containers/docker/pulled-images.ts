@@ -86,7 +86,10 @@ export class PulledImages {
     if (this.sweepingSinceMs !== undefined)
       return clock.monotonicMs() - this.sweepingSinceMs < PRECEDENCE_MS;
     if (this.images.size === 0) return false;
-    for (const image of this.images.values()) image.usedAtMs ??= trustedClock.stampMs();
+    // A later time than this was stored while the clock was ahead.
+    const stampMs = trustedClock.stampMs();
+    for (const image of this.images.values())
+      image.usedAtMs = Math.min(image.usedAtMs ?? stampMs, stampMs);
     if (clock.monotonicMs() < this.pausedUntilMs) return false;
     if (clock.uptimeMs() < this.dueAtUptimeMs && !deps.isSpaceShort(this.engineDirectory))
       return false;
