@@ -120,8 +120,11 @@ export function createImageProblem(owner: string, work: string): Problem {
  */
 export function groupByCause(problems: readonly Problem[]): (Problem & { affected: string[] })[] {
   const active = problems.filter((one) => !isMuted(one));
-  const findCause = (effect: Problem) =>
-    active.find(({ object, cause }) => object === effect.cause && cause === undefined) ?? effect;
+  // A host's other problems, such as its clock, are not what its services wait for.
+  const causes = active.filter(({ code, object, cause }) =>
+    object.startsWith('host/') ? code.startsWith('AGENT_') : cause === undefined,
+  );
+  const findCause = (one: Problem) => causes.find(({ object }) => object === one.cause) ?? one;
   const entries = Array.from(Map.groupBy(active, findCause), ([cause, group]) => ({
     ...cause,
     severity: group.toSorted(compareSeverity)[0]!.severity,

@@ -14,8 +14,11 @@ export const alerts: { alert: string; expr: string; annotations: { runbook: stri
 const panels: { targets: { expr: string }[] }[] = readMonitoringFile('dashboard.json').panels;
 export const panelQueries = panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
 
-/** Returns the words of a PromQL query that are not labels, ranges, functions or operators. */
+/** Returns the words of a PromQL query that are not strings, labels, ranges, functions or operators. */
 export function listMetricNames(query: string): string[] {
-  const rest = query.replace(/\{.*?\}|\[.*?\]|\w+ by \(.*?\)|\w+\(|\b(and|or|unless)\b/g, ' ');
+  const rest = query.replace(
+    /".*?"|\{.*?\}|\[.*?\]|\w+ by \(.*?\)|\w+\(|\b(and|or|unless)\b/g,
+    ' ',
+  );
   return rest.match(/[a-z_]\w*/gi) ?? [];
 }

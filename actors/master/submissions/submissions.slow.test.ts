@@ -217,6 +217,9 @@ describe('bounds', () => {
     publish('new');
     replace(masters[0], masters[1]);
     expect([count('old'), count('new'), readDropped(masters[1])]).toEqual([0, 1, 3]);
+    expect(cluster.ask('cluster.overview', {}).problems).toContainEqual(
+      expect.objectContaining({ code: 'REQUESTS_DROPPED' }),
+    );
     expect(listErrors()).toMatchObject([
       { name: 'dropped', message: expect.stringMatching(/^TOO_MANY_REQUESTS: up to 3 /) },
     ]);

@@ -1,5 +1,7 @@
 /** One cause gives one alert, on a real master with one agent. */
+
 import { beforeEach, expect, test } from 'vitest';
+import { groupByCause } from '#protocol/cluster/problems.ts';
 import { formatIncident, listIncidents } from '#protocol/services/service-alerts.ts';
 import { ServiceCluster, web } from '../testing/service-cluster.ts';
 
@@ -84,6 +86,9 @@ test.each([
   applyStack(changes, 'v2');
   world.run(40_000);
   expect(listAlerts()).toEqual(['service db has a failed deployment: api,web']);
+  expect(groupByCause(world.call('cluster.overview').problems!)).toMatchObject([
+    { code: 'DEPLOYMENT_FAILED', severity: 'warning', object: 'service/db' },
+  ]);
 });
 
 test('a lost agent is the cause until it is gone, and then its volume is', () => {
@@ -97,6 +102,12 @@ test('a lost agent is the cause until it is gone, and then its volume is', () =>
   world.addAgent();
   world.run(10_000);
   expect(listAlerts()).toEqual(['volume db-data-0 is lost or full: api,db,web']);
+  expect(groupByCause(world.call('cluster.overview').problems!)).toContainEqual(
+    expect.objectContaining({
+      code: 'VOLUME_LOST',
+      affected: expect.arrayContaining(['db', 'web']),
+    }),
+  );
   expect(world.call('cluster.overview').volumeAlerts).toMatchObject([
     { name: 'db-data-0', isLost: true },
   ]);

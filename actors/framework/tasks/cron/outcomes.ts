@@ -66,7 +66,8 @@ export function assessSchedule(
   const id = `${name}@${owner}`;
   const about = { severity: 'warning', object: `schedule/${owner}/${name}`, owner } as const;
   const subject = `the schedule ${name} of ${owner}`;
-  const evidence = failure?.task === undefined ? `cron show ${id}` : `logs ${failure.task}`;
+  const ofRun = live ? `explain ${live.order}` : `cron show ${id}`;
+  const evidence = failure?.task === undefined ? ofRun : `logs ${failure.task}`;
   const next = live
     ? `end the current run with "mesozoo kill ${live.order}" if it is stuck`
     : `try again with "mesozoo cron run ${id}"`;
