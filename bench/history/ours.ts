@@ -37,7 +37,9 @@ export async function startOurs(
     run('env', ...variables, 'mesozoo', 'up', '--detach', '--no-example', '--no-link', ...data);
   const findFiles = (pattern: string) => globSync(join(cluster.data.path, pattern));
   try {
-    await run(...prepareRealJob(directory));
+    // The previous release stores the environment, so a large one would flatter the comparison.
+    const kept = ['PATH', 'XDG_CONFIG_HOME', 'MESOZOO_NATS'].map((name) => `${name}="$${name}"`);
+    await run('sh', '-c', `env -i ${kept.join(' ')} "$@"`, 'sh', ...prepareRealJob(directory));
     await down();
     await up('MESOZOO_ENDED_TASKS_IN_TREE=0');
     await waitFor(

@@ -10,17 +10,18 @@ import { withDescendants } from '../coord/process-tree.ts';
 import { waitFor } from '../scale/measured-cluster.ts';
 import { runProgram } from '../tasks/contenders/run-command.ts';
 import { type Contender, prepareRealJob, sumFileBytes } from './contender.ts';
-import { getUserName, type PastJob } from './jobs.ts';
+import { getUserName, type PastJob, USERS } from './jobs.ts';
 
 const TABLES = ['mesozoo_job_table', 'mesozoo_step_table'];
 const FIRST_UID = 20_000;
+const USER_NAMES = Array.from({ length: USERS }, (_, user) => getUserName(user));
 const STATES = { completed: 3, failed: 5 };
 
 export async function startSlurm(directory: string, jobs: readonly PastJob[]): Promise<Contender> {
   await unpack(directory, 'mariadb-client-core', 'libedit2', 'libncurses6', 'libnss-wrapper');
   const nodes = ['CPUs=4 RealMemory=1000'];
   const { env, stop } = await startRealSlurm(directory, { nodes, hasAccounting: true });
-  const accounts = addAccounts(directory, jobs);
+  const accounts = addAccounts(directory);
   const run = (...argv: string[]) => runProgram(argv, { ...env, ...accounts });
   const client = ['mariadb', '--no-defaults', '-NS', join(directory, 'mysql'), 'slurm_acct_db'];
   const query = async (sql: string) => (await run(...client, '-e', sql)).stdout.trim();
@@ -29,12 +30,14 @@ export async function startSlurm(directory: string, jobs: readonly PastJob[]): P
     await waitFor('the real job in the database', async () =>
       (await run('sacct', '-X')).stdout.includes('COMPLETED'),
     );
+    await run('sacctmgr', '-i', 'add', 'user', USER_NAMES.join(), 'account=root');
     const file = join(directory, 'jobs.tsv');
     const rows = jobs.toSorted((a, b) => a.number - b.number).map(toRow);
     writeFileSync(file, rows.map((row) => `${Object.values(row).join('\t')}\n`).join(''));
     const varied = Object.keys(rows[0]!);
     await query(`CREATE TABLE varied (${varied.map((name) => `\`${name}\` TEXT`)}) ENGINE = MyISAM;
-      LOAD DATA INFILE '${file}' INTO TABLE varied`);
+      LOAD DATA INFILE '${file}' INTO TABLE varied;
+      UPDATE varied SET id_assoc = (SELECT id_assoc FROM mesozoo_assoc_table WHERE user = varied.id_assoc)`);
     for (const table of TABLES) {
       const columns = (await query(`SHOW COLUMNS FROM ${table}`)).match(/^\w+/gm)!;
       // A batch step has no submit line.
@@ -58,9 +61,8 @@ export async function startSlurm(directory: string, jobs: readonly PastJob[]): P
 }
 
 /** `sacct -u` refuses even a uid that has no account. Returns variables under which the users have one. */
-function addAccounts(directory: string, jobs: readonly PastJob[]): Record<string, string> {
-  const users = [...new Set(jobs.map(({ script }) => script.user))];
-  const lines = users.map((user) => `${getUserName(user)}:x:${FIRST_UID + user}:100::/:/bin/sh\n`);
+function addAccounts(directory: string): Record<string, string> {
+  const lines = USER_NAMES.map((name, user) => `${name}:x:${FIRST_UID + user}:100::/:/bin/sh\n`);
   const file = join(directory, 'passwd');
   writeFileSync(file, readFileSync('/etc/passwd', 'utf8') + lines.join(''));
   const [library] = globSync(join(directory, 'usr/lib/*/libnss_wrapper.so'));
@@ -76,6 +78,8 @@ function toRow({ script, ...job }: PastJob): Record<string, string | number> {
     id_job: job.number,
     job_name: script.name,
     id_user: FIRST_UID + script.user,
+    // Replaced in SQL by the id of this user's association.
+    id_assoc: getUserName(script.user),
     partition: script.partition,
     work_dir: script.directory,
     submit_line: `sbatch ${script.name} ${job.argument}`,
