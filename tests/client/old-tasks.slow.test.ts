@@ -31,7 +31,7 @@ function compact(records: TaskRecord[] = []): void {
   expect(history.summary().compactedTasks).toBe(history.summary().tasks);
 }
 
-function runUntilArchived(request: object): string {
+function runUntilArchived(request: Parameters<SmallCluster['submit']>[0]): string {
   const id = cluster.submit(request);
   cluster.world.runUntil(() => cluster.stateInTree(id) === undefined);
   return id;
