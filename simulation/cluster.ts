@@ -24,6 +24,7 @@ import { BackfillWorkload } from './workload/backfill.ts';
 import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
 import { PublishWorkload } from './workload/publishes.ts';
+import { RetentionWorkload } from './workload/retention.ts';
 import { FullQueueWorkload } from './workload/services/full-queue.ts';
 import { LendingWorkload } from './workload/services/lending.ts';
 import { PreemptionWorkload } from './workload/services/preemption.ts';
@@ -170,6 +171,7 @@ export class Cluster {
     if (profile.fullQueue) this.add(new FullQueueWorkload(world, logOracle, profile));
     if (profile.publishes) this.add(new PublishWorkload(world, logOracle, profile));
     if (profile.preemption) this.add(new PreemptionWorkload(world, logOracle, profile));
+    if (profile.retention) this.add(new RetentionWorkload(world, logOracle, profile));
     if (profile.lending) this.add(new LendingWorkload(world, logOracle, profile));
   }
 

@@ -155,7 +155,9 @@ export class AgentActor implements Actor {
       },
       onRemoved: (attempt) => {
         // An attempt that never started has a sandbox only if files were fetched for it.
-        if (attempt.started !== undefined || hasUris(attempt))
+        // Recovery does not restore `started` for an attempt that had ended.
+        const isRecovered = this.replayed?.attempts.has(attempt.attemptId);
+        if (attempt.started !== undefined || hasUris(attempt) || isRecovered)
           this.sandboxes.keep(attempt.attemptId);
       },
     });

@@ -13,7 +13,7 @@ const STEP_MS = 60_000;
 const SUSPECT_MS = 4 * DAY_MS;
 /** The time that an operator or NTP has to undo a step forward. */
 const PROBATION_MS = DAY_MS;
-/** The same for a step back. It can be longer, because it delays no deletion. */
+/** The same for a step back. It is as long as output and keys are kept. */
 const BACKWARD_PROBATION_MS = 7 * DAY_MS;
 /** Bounds the stored state of a process that is restarted again and again. */
 const STEPS_MAX = 100;
@@ -76,8 +76,7 @@ export class RetentionClock implements TrustedClock {
   }
 
   stampMs(): number {
-    const [wallMs, trustedMs] = this.read();
-    return Math.floor(Math.max(wallMs, trustedMs));
+    return Math.floor(Math.max(...this.read()));
   }
 
   suspectStepMs(): number | undefined {
@@ -86,7 +85,11 @@ export class RetentionClock implements TrustedClock {
   }
 
   report(): ClockReport | undefined {
-    if (this.suspectStepMs() !== undefined) return undefined;
+    const [, , clusterMs] = this.read();
+    // The agents and the standby on our host hear only us. Without the time of the other hosts they
+    // would trust the wrong clock after a day, and then outvote those.
+    const relayed = { wallMs: clusterMs, isProven: false, isRelayed: true };
+    if (this.findSuspectStep()) return this.findMedian()?.isRelayed === false ? relayed : undefined;
     const { wallMs, watchedMs, steps } = this.state;
     return { wallMs, isProven: watchedMs >= PROBATION_MS && Math.abs(sum(steps)) < HOUR_MS };
   }
@@ -115,7 +118,7 @@ export class RetentionClock implements TrustedClock {
     Object.assign(state, { wallMs, uptimeMs, watchedMs: state.watchedMs + elapsedMs });
     if (Math.abs(stepMs) > STEP_MS) this.addStep(stepMs);
 
-    const median = this.findMedian(wallMs - uptimeMs);
+    const median = this.findMedian();
     const clusterMs = median === undefined ? wallMs : median.offsetMs + uptimeMs;
     const skewMs = Math.abs(wallMs - clusterMs);
     // While the others contradict our clock, its probation does not advance.
@@ -134,11 +137,17 @@ export class RetentionClock implements TrustedClock {
   /** A step first undoes those in the other direction, beginning with the latest. */
   private addStep(stepMs: number): void {
     const { steps } = this.state;
+    // A host that boots with its clock behind cannot know for how long it was off, so its stamps are
+    // early by that time. The correction must not make them expire on the next day.
+    const wasBehind = sum(steps) < 0;
     let sizeMs = stepMs;
     while (steps.length >= STEPS_MAX || (steps.at(-1)?.sizeMs ?? 0) * sizeMs < 0)
       sizeMs += steps.pop()!.sizeMs;
     if (Math.abs(sizeMs) > STEP_MS)
-      steps.push({ sizeMs, leftMs: sizeMs > 0 ? PROBATION_MS : BACKWARD_PROBATION_MS });
+      steps.push({
+        sizeMs,
+        leftMs: sizeMs > 0 && !wasBehind ? PROBATION_MS : BACKWARD_PROBATION_MS,
+      });
     this.median = undefined;
   }
 
@@ -147,25 +156,28 @@ export class RetentionClock implements TrustedClock {
   }
 
   /** Of two middle clocks the earlier one counts, because it deletes less. */
-  private findMedian(offsetMs: number): Peer | undefined {
+  private findMedian(): Peer | undefined {
     if (this.median !== undefined || this.reports.size === 0) return this.median;
     const atMs = this.clock.monotonicMs();
     for (const [source, peer] of this.reports)
       if (atMs - peer.atMs > REPORT_LIFETIME_MS) this.reports.delete(source);
+    const offsetMs = this.state.wallMs - this.state.uptimeMs!;
     const all = [...this.reports.values()];
     if (this.findSuspectStep() === undefined) all.push({ offsetMs, atMs, isProven: false });
     const middle = all.sort((a, b) => a.offsetMs - b.offsetMs)[(all.length - 1) >> 1];
-    const proves = (peer: Peer) =>
-      peer.isProven && Math.abs(peer.offsetMs - middle!.offsetMs) < HOUR_MS;
-    this.median = middle && { ...middle, isProven: all.some(proves) };
+    const agreeing = all.filter((peer) => Math.abs(peer.offsetMs - middle!.offsetMs) < HOUR_MS);
+    this.median = middle && {
+      ...middle,
+      isProven: agreeing.some(({ isProven }) => isProven),
+      isRelayed: agreeing.every(({ isRelayed }) => isRelayed),
+    };
     return this.median;
   }
 }
 
-interface Peer {
+interface Peer extends Omit<ClockReport, 'wallMs'> {
   readonly offsetMs: number;
   readonly atMs: number;
-  readonly isProven: boolean;
 }
 
 function sum(steps: readonly Step[]): number {

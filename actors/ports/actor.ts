@@ -73,7 +73,7 @@ export interface TrustedClock {
   stampMs(): number;
   /** The size of a step on probation that a person should check; negative for a step back. */
   suspectStepMs(): number | undefined;
-  /** Returns what other processes pass to `onReport`; undefined after a suspect step. */
+  /** Returns what other processes pass to `onReport`; undefined if no time is reliable. */
   report(): ClockReport | undefined;
   onReport(source: string, report: ClockReport | undefined): void;
 }

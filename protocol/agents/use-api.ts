@@ -5,7 +5,11 @@ import { defineEndpoint, replyType } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
 import { EVICTIONS_MAX, type UseReply } from '../tasks/in-use.ts';
 
-export const clockReport = z.object({ wallMs: z.number(), isProven: z.boolean() });
+export const clockReport = z.object({
+  wallMs: z.number(),
+  isProven: z.boolean(),
+  isRelayed: z.boolean().optional(),
+});
 export const numberRanges = z.array(z.tuple([z.int(), z.int()]).readonly()).readonly();
 
 export const useEndpoints = {

@@ -8,6 +8,8 @@ export interface ClockReport {
   readonly wallMs: number;
   /** The clock has been watched for a day, and is not on probation. */
   readonly isProven: boolean;
+  /** The sender doubts its own clock, and passes on the time of others. It is not passed on again. */
+  readonly isRelayed?: boolean | undefined;
 }
 
 /** A leader's statement: what has expired at `nowMs` may be deleted, unless it is in `inUse`. */

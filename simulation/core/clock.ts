@@ -44,7 +44,7 @@ export class SimulatedClock implements Clock {
   }
 
   uptimeMs(): number {
-    return this.monotonicMs();
+    return 1000 + this.scheduler.nowMs * this.error.rate;
   }
 
   after(delayMs: number, handler: () => void): Timer {

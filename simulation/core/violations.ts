@@ -43,6 +43,8 @@ export type CheckerName =
   /** A batch attempt that the master has given up gets SIGKILL, and no SIGTERM. */
   | 'superseded-without-grace'
   | 'no-end-missed'
+  /** No record or sandbox is deleted while it is in use, or within the retention time after that. */
+  | 'in-use-is-kept'
   | 'epoch-fencing'
   /** An agent starts, stops and reports only what is durable on its disk. */
   | 'agent-checkpoints'

@@ -95,6 +95,8 @@ export interface Profile {
   readonly publishes?: 'masterFaults' | 'allFaults';
   /** Runs the workload of workload/services/preemption.ts, which has its own masters and agents. */
   readonly preemption?: boolean;
+  /** Runs the workload of workload/retention.ts, which has its own masters and agents. */
+  readonly retention?: boolean;
   /** Adds an external framework. */
   readonly framework?: boolean;
   /** That framework has REVOCABLE_RESOURCES. */
@@ -174,4 +176,5 @@ export type ProfileName =
   | 'publishes'
   | 'rough-publishes'
   | 'preemption'
+  | 'retention'
   | 'day';

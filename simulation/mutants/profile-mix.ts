@@ -50,6 +50,7 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
   // These features are spread over several directories, in files that are named after them.
   [/requeues|lost-tasks|host-failures/, ({ everyMs }) => everyMs.poisonTask !== undefined],
   [/^actors\/master\/.*framework|\/sdk\//, ({ target }) => target === 'client'],
+  [/retention|use-tracker|sandbox-gc/, ({ retention }) => Boolean(retention)],
   [/backfill/, ({ backfill }) => Boolean(backfill)],
   [/preempt/, ({ preemption }) => Boolean(preemption)],
   [/revoc|lend/, ({ lending }) => Boolean(lending)],

@@ -4,6 +4,7 @@
  */
 
 import { AgentActor } from '#actors/agent/agent.ts';
+import type { AgentTiming } from '#actors/agent/model/options.ts';
 import type { AgentPorts } from '#actors/agent/model/ports.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { HostUsage } from '#actors/ports/host-usage.ts';
@@ -43,6 +44,7 @@ export interface AgentNodeOptions {
   readonly shutdown?: SimulatedShutdown;
   /** Makes the node a second machine with a copy of the agent's disk. */
   readonly copy?: { readonly name: string; readonly disk: SimulatedDisk };
+  readonly timing?: Partial<AgentTiming>;
   readonly onStart: (process: VirtualProcess) => void;
   readonly onEnd: (process: VirtualProcess) => void;
 }
@@ -121,7 +123,7 @@ export function makeAgentNode(options: AgentNodeOptions): AgentNode {
           attributes,
           account,
           version: 'simulated',
-          timing: { starvationMs: STARVATION_MS, ...world.tuning.agentTiming },
+          timing: { starvationMs: STARVATION_MS, ...world.tuning.agentTiming, ...options.timing },
           uptime: () => ({ bootId: taskProcesses.bootId, ms: world.nowMs }),
           incarnation: getIncarnation(),
           digest: SYSTEM_DIGEST,

@@ -2,7 +2,7 @@
 
 import { bundledTasks } from '#actors/framework/tasks/bundled-tasks.ts';
 import { MemoryHistory } from '#actors/framework/tasks/history/memory-store.ts';
-import type { Retention } from '#actors/framework/tasks/history/options.ts';
+import type { HistoryLimits, Retention } from '#actors/framework/tasks/history/options.ts';
 import type { MasterTiming } from '#actors/master/config/options.ts';
 import { MasterActor } from '#actors/master/master.ts';
 import type { Clock } from '#actors/ports/actor.ts';
@@ -38,7 +38,8 @@ export function makeMasterNode(
   logOracle?: LogOracle,
   timing?: Partial<MasterTiming>,
   retention?: Partial<Retention>,
-): ClusterNode<MasterActor> {
+  historyLimits?: Partial<HistoryLimits>,
+): ClusterNode<MasterActor> & { readonly history: MemoryHistory } {
   const name = `master${number}`;
   // Listing 256 buckets, most of them empty, at every scan would take a third of a run's time.
   const readsAllBuckets = logOracle === undefined || world.random.fork('buckets').chance(0.05);
@@ -49,6 +50,7 @@ export function makeMasterNode(
   const identity = { name, clusterId: drawClusterId(world), digest: SYSTEM_DIGEST };
   return {
     kind: 'master',
+    history,
     name,
     process: new SimulatedProcess<MasterActor>({
       world,
@@ -75,6 +77,7 @@ export function makeMasterNode(
               masterId: `${name}-${run}` as MasterId,
               listBuckets,
               retention,
+              historyLimits,
             },
           ),
           // Short enough for the warm standby to scan during a run of a few seconds.

@@ -255,13 +255,17 @@ export class HostProcesses {
         };
         answer(0);
       },
-      listSandboxes: () => [...this.sandboxes.keys()].sort(),
+      listSandboxes: () => this.listSandboxes(),
       // Scripts use no significant disk space.
       measureSandboxes: (_, measured) => measured(new Map()),
       removeSandbox: (sandbox) => {
         if (lifetime.mayCall()) this.sandboxes.delete(sandbox);
       },
     };
+  }
+
+  listSandboxes(): string[] {
+    return [...this.sandboxes.keys()].sort();
   }
 
   private launch(

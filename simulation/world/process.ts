@@ -6,6 +6,7 @@
 
 import { SKIPPED_RECORD } from '#actors/client/system/skipped-records.ts';
 import { Host, type HostedPorts } from '#actors/core/host.ts';
+import { type ClockState, RetentionClock } from '#actors/core/retention-clock.ts';
 import { UNBALANCED_AGENT } from '#actors/master/leadership/allocation.ts';
 import type { Actor, Clock, Logger } from '#actors/ports/actor.ts';
 import type { HostUsage } from '#actors/ports/host-usage.ts';
@@ -60,6 +61,9 @@ export class SimulatedProcess<A extends Actor = Actor> {
   runs = 0;
   /** The exception with which the latest run ended, if any. */
   failure: unknown;
+  /** Returns by how much the wall clock is wrong for the run that is starting. */
+  drawClockStepMs = () => 0;
+  private storedClock: ClockState | undefined;
   private readonly options: ProcessOptions<A>;
   private readonly random: SeededRandom;
   private readonly turnListeners: ((actor: Actor, clock: Clock) => void)[] = [];
@@ -221,9 +225,14 @@ export class SimulatedProcess<A extends Actor = Actor> {
       return connection;
     };
     const { clockError = PERFECT_CLOCK, createHostUsage } = this.options;
-    const clock = new SimulatedClock(world.scheduler, lifetime, clockError);
+    const wallOffsetMs = clockError.wallOffsetMs + this.drawClockStepMs();
+    const clock = new SimulatedClock(world.scheduler, lifetime, { ...clockError, wallOffsetMs });
+    const save = (state: ClockState) => {
+      this.storedClock = structuredClone(state);
+    };
     return {
       clock,
+      trustedClock: new RetentionClock(clock, { stored: this.storedClock, save }),
       random: this.random.fork(`run ${this.runs}`),
       transport: connect(''),
       log: this.logger({}),

@@ -97,9 +97,12 @@ export class DirectoryCollector {
 
   /** Removes what has ended before `oldestMs` and is unused. Returns whether more is due. */
   expire(oldestMs: number, { inUse, live }: Pick<UseReply, 'inUse' | 'live'>): boolean {
+    const nowMs = this.trustedClock.stampMs();
     let due = 0;
     for (const [name, kept] of this.ended) {
       const { number = -1, endedAtMs } = kept;
+      // A clock that was ahead must not keep the directory until that time has come.
+      kept.endedAtMs = Math.min(endedAtMs, nowMs);
       kept.isInUse = includesNumber(live, number);
       if (endedAtMs >= oldestMs || includesNumber(inUse, number)) continue;
       if (++due <= REMOVED_AT_ONCE) this.remove(name);

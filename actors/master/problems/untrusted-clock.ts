@@ -6,13 +6,14 @@ import type { TrustedClock } from '../../ports/actor.ts';
 export function* listClockProblems(clock: TrustedClock, hostname: string): Generator<Problem> {
   const stepMs = clock.suspectStepMs();
   if (stepMs === undefined) return;
-  const [direction, probation] = stepMs > 0 ? ['ahead of', 'a day'] : ['behind', 'a week'];
+  const direction = stepMs > 0 ? 'ahead of' : 'behind';
   const days = Math.round(Math.abs(stepMs) / DAY_MS);
   yield {
     code: 'CLOCK_UNTRUSTED',
     severity: 'warning',
     object: 'cluster',
     message: `the clock of ${hostname} is ${days} days ${direction} the last trusted time, so nothing expires by it yet`,
-    remedy: `check "date" there, and correct it; a clock that is right is trusted after ${probation}`,
+    remedy:
+      'check "date" there; if it is right, this ends after a day, or a week if it was ever behind',
   };
 }

@@ -69,6 +69,39 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'workflow-forgotten',
+    description: 'A new leader does not know the archived tasks of a live workflow.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/history/use-tracker.ts',
+        find: 'this.records.put(workflow.name, { numbers: workflow.numbers });',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'last-use-forgotten',
+    description: 'A task expires as soon as its last use ends.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/history/use-tracker.ts',
+        find: 'this.released.push([number, number]);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'start-time-trusted',
+    description: 'A process trusts whatever its clock shows at its start.',
+    edits: [
+      {
+        file: 'actors/core/retention-clock.ts',
+        find: 'store?.stored ?? ',
+        replace: '',
+      },
+    ],
+  },
+  {
     name: 'archived-ends-skipped',
     description: 'A consumer skips the ends of tasks that have moved to the history.',
     edits: [

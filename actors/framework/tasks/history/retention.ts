@@ -24,7 +24,8 @@ export function selectDueTasks(
   let bytes = 0;
   const tasks: Task[] = [];
   for (const task of taskStore.ended()) {
-    const expired = wallMs - (task.endedAtMs ?? wallMs) > retention.timeMs;
+    // A task that has ended while a clock was far ahead would hold up all later ones.
+    const expired = Math.abs(wallMs - (task.endedAtMs ?? wallMs)) > retention.timeMs;
     if (!expired && surplus <= 0) break;
     if (tasks.length >= BATCH_TASKS_MAX || bytes >= BATCH_BYTES_MAX) return { tasks, more: true };
     surplus -= 1;

@@ -31,8 +31,7 @@ import type { TaskStore } from '../store/task-store.ts';
 
 const REPORTED_RANGES_MAX = 2000;
 const STORED_RANGES_MAX = 200;
-/** With periods of a day, a last use is remembered for more than a year. */
-const PERIODS_MAX = 400;
+const PERIODS_MAX = 32;
 const RESOLVED_PER_TICK = 500;
 /** An end time that is older than this at its arrival may stem from a clock that is behind. */
 const LATE_END_MS = 60_000;
@@ -41,6 +40,8 @@ const EVICTED = 'evicted';
 const WORKFLOW_KEY = new RegExp(`^(${AUTOMATIC_KEY_PREFIX}[^/]+(?=/)|cron/.+/\\d{10,}/\\d+)`);
 
 const storedUse = z.object({ numbers: numberRanges, usedAtMs: z.number().optional() });
+
+type Period = Required<z.output<typeof storedUse>>;
 
 /** Exists while one of its tasks is in the tree, because the next may not be submitted yet. */
 interface Workflow {
@@ -70,7 +71,7 @@ export class UseTracker {
   private readonly workflows = new Map<string, Workflow>();
   private readonly workflowsByTask = new Map<Task, Workflow>();
   /** By the start of a period: the uses that have ended in it, and when the last one did. */
-  private readonly periods = new Map<number, { numbers: NumberRanges; usedAtMs: number }>();
+  private readonly periods = new Map<number, Period>();
   /** The uses that have ended in this turn. */
   private released: NumberRanges[number][] = [];
   private evicted = new Set<number>();
@@ -143,19 +144,35 @@ export class UseTracker {
   flush(): void {
     if (this.released.length === 0) return;
     const nowMs = this.clock.stampMs();
-    const startMs = nowMs - (nowMs % this.periodMs);
+    this.extendPeriod(nowMs - (nowMs % this.periodMs), { numbers: this.released, usedAtMs: nowMs });
+    this.released = [];
+    if (this.periods.size > PERIODS_MAX) this.mergePeriods(nowMs);
+  }
+
+  private extendPeriod(startMs: number, added: Period): void {
     const { numbers = [], usedAtMs = 0 } = this.periods.get(startMs) ?? {};
     const period = {
-      numbers: uniteRanges([...numbers, ...this.released], STORED_RANGES_MAX),
-      usedAtMs: Math.max(usedAtMs, nowMs),
+      numbers: uniteRanges([...numbers, ...added.numbers], STORED_RANGES_MAX),
+      usedAtMs: Math.max(usedAtMs, added.usedAtMs),
     };
-    this.released = [];
     this.periods.set(startMs, period);
     this.records.put(String(startMs), period);
-    if (this.periods.size <= PERIODS_MAX) return;
-    const oldest = Math.min(...this.periods.keys());
-    this.periods.delete(oldest);
-    this.records.delete(String(oldest));
+  }
+
+  /**
+   * An agent may keep its files for any time, so no use can be forgotten. We merge the neighbours
+   * that are shortest for their age, which delays an expiry by a fraction of its retention time.
+   */
+  private mergePeriods(nowMs: number): void {
+    const sorted = [...this.periods].sort(([a], [b]) => a - b);
+    const costs = sorted
+      .slice(1)
+      .map(([, { usedAtMs }], at) => (usedAtMs - sorted[at]![0]) / Math.max(1, nowMs - usedAtMs));
+    const at = costs.indexOf(Math.min(...costs));
+    const [laterStartMs, later] = sorted[at + 1]!;
+    this.extendPeriod(sorted[at]![0], later);
+    this.periods.delete(laterStartMs);
+    this.records.delete(String(laterStartMs));
   }
 
   private onChanged(task: Task): void {
@@ -174,9 +191,10 @@ export class UseTracker {
     // An element's array stands for it, unless it was given dependencies of its own.
     if (element !== undefined && changed === undefined) return;
     const known = this.references.get(task);
+    // A task that runs again keeps the output of its earlier attempts.
+    const refers = array || request.dependsOn.length > 0 || task.restarts;
     if (chart.isFinal) this.release(task);
-    else if (known ? known.request !== request : array || request.dependsOn.length > 0)
-      this.resolve(task);
+    else if (known ? known.request !== request : refers) this.resolve(task);
     const workflow = this.workflowsByTask.get(task) ?? this.joinWorkflow(task);
     if (!chart.isFinal) workflow?.live.add(task);
     else if (workflow?.live.delete(task) && workflow.live.size === 0) {
