@@ -7,9 +7,10 @@ import { formatMebibytes } from '#protocol/core/format.ts';
 const MIB = 1024 ** 2;
 /**
  * A disk is at a level if at most this share of it is free, and at most this size: a tenth of a
- * large disk is plenty. An agent frees space by itself below 5 GiB, which needs no person.
+ * large disk is plenty. Below 10 % and 5 GiB, an agent begins to delete output early, so a person
+ * must hear of the disk before that.
  */
-const LOW = { share: 0.1, freeMib: 4 * 1024 };
+const LOW = { share: 0.15, freeMib: 8 * 1024 };
 const CRITICAL = { share: 0.03, freeMib: 32 * 1024 };
 /** A level ends only with this many times its free space, so that a disk at the limit does not flap. */
 const HYSTERESIS = 1.2;

@@ -13,6 +13,7 @@ test.each([
   ['a large disk at 90 %', createStats(500, 50), undefined],
   ['a large disk at 98 %', createStats(500, 10), 'degraded'],
   ['a small disk at 92 %', createStats(20, 1.6), 'warning'],
+  ['a disk on which an agent deletes no output yet', createStats(50, 6), 'warning'],
   ['a tiny empty disk', createStats(0.1, 0.09), undefined],
   ['a file system without a size', createStats(0, 0), undefined],
   ['few inodes', createStats(500, 400, 100, 8), 'warning'],
@@ -24,9 +25,9 @@ test.each([
 
 test('a disk just above its limit stays as it was', () => {
   const use = { path: '/d', hasCoord: true };
-  expect(assessDisk(use, createStats(20, 2.1))).toBeUndefined();
-  expect(assessDisk(use, createStats(20, 2.1), 'warning')).toBeDefined();
-  expect(assessDisk(use, createStats(20, 3), 'warning')).toBeUndefined();
+  expect(assessDisk(use, createStats(20, 3.1))).toBeUndefined();
+  expect(assessDisk(use, createStats(20, 3.1), 'warning')).toBeDefined();
+  expect(assessDisk(use, createStats(20, 4), 'warning')).toBeUndefined();
 });
 
 test("an operator's certificate has 14 days of warning, and a short own one a third of its life", () => {
