@@ -112,14 +112,14 @@ export class LinuxProcesses implements Processes {
   private readonly trees = new Map<string, ProcessTree>();
   /** Maps each exec command to the sandbox of the task in which it runs. */
   private readonly execCommands = new Map<ExecProcess, string>();
+  private readonly touchTimer = setInterval(() => {
+    for (const { started } of this.trees.values()) this.temporary.touch(started.run);
+  }, TOUCH_INTERVAL_MS).unref();
 
   /**
    * All sandboxes are stored under `root`, which is created if missing. Without `cgroups`, no
    * cgroup limits are enforced.
-   */ private readonly touchTimer = setInterval(() => {
-    for (const { started } of this.trees.values()) this.temporary.touch(started.run);
-  }, TOUCH_INTERVAL_MS).unref();
-
+   */
   constructor(root: string, log: Logger, cgroups?: CgroupManager) {
     this.root = resolve(root);
     this.hostContext = {
