@@ -37,6 +37,7 @@ const WAITING_FILES = [
   'tests/cluster/slow-member.',
   'tests/executors/services.',
   'tests/hosts/lab/drill/drill.',
+  'tests/hosts/lab/time-lapse/time-lapse.',
   'tests/services/discovery/discovery.',
   'tests/services/etcd/etcd.',
   'tests/services/guide.',

@@ -222,6 +222,10 @@ const table = {
     explainMissing: () => explainMissingProgram('apptainer'),
     download: ['Apptainer from conda-forge', () => ensureCondaProgram('apptainer')],
   },
+  'shifted clocks': {
+    suites: ['tests/hosts/lab/time-lapse/'],
+    packages: { ...compiler, openssl: 'openssl' },
+  },
   'test kernel': {
     suites: ['tests/limits/rootless-and-cgroup-v2.', 'tests/guest/'],
     packages: { 'user-mode-linux': 'linux.uml', 'busybox-static': hasStaticBusybox },

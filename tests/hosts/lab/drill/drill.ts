@@ -1,5 +1,5 @@
 /** Checks that a host's fault costs a job time, and never its result. See ../README.md. */
-import { cpSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -178,7 +178,8 @@ export async function saveEvidence(lab: Lab, timeline: Timeline, label: string):
   writeFileSync(join(directory, 'timeline.txt'), timeline.text);
   await lab.saveLogs(directory);
   for (const name of ['jobs.log', 'exports/home'])
-    cpSync(join(lab.outside, name), join(directory, name), { recursive: true });
+    if (existsSync(join(lab.outside, name)))
+      cpSync(join(lab.outside, name), join(directory, name), { recursive: true });
   for (const host of lab.hosts.filter(({ isOn }) => isOn)) {
     const { all } = await host.run('ps -ef --forest; mesozoo status; mesozoo host ls');
     writeFileSync(join(directory, host.name, 'state.txt'), all);
