@@ -181,6 +181,16 @@ export class UserStore implements TombstoneTable<string> {
     return [...this.users].filter(([, { isRemoved }]) => isRemoved);
   }
 
+  /**
+   * Returns one removed user for each account that a current user has too. Without it the account
+   * would identify that user, so the removed person could log in as them (`resolveOwner`).
+   */
+  listRemovedWithSharedAccount(): string[] {
+    const current = this.users.values().filter(({ isRemoved }) => !isRemoved);
+    const removed = new Map(this.listTombstones().map(([name, { account }]) => [account, name]));
+    return [...current].flatMap(({ account }) => removed.get(account) ?? []);
+  }
+
   setUnusedSince(name: string, unusedSinceMs: number | undefined): void {
     const record = { ...this.users.get(name)!, unusedSinceMs };
     this.users.set(name, record);

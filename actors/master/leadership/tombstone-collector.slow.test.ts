@@ -98,3 +98,14 @@ test('a record from a clock that was years ahead expires a week after the correc
   passDays(3);
   expect(list(treePaths.maintenance)).toEqual([]);
 });
+
+test('a removed user stays while the account has another user, whom it must not identify', () => {
+  const { cluster, passDays, list } = start();
+  for (const name of ['ada', 'bob']) cluster.ask('user.add', { name, account: 'lab' });
+  cluster.ask('user.remove', { name: 'bob' });
+  passDays(9);
+  expect(list(treePaths.users)).toEqual(['ada', 'bob']);
+  cluster.ask('user.remove', { name: 'ada' });
+  passDays(9);
+  expect(list(treePaths.users)).toEqual([]);
+});

@@ -61,7 +61,8 @@ export class TombstoneCollector {
   }
 
   private *listNamedUsers(): Generator<string> {
-    const { frameworks, ledger } = this.kernel;
+    const { frameworks, ledger, users } = this.kernel;
+    yield* users.listRemovedWithSharedAccount();
     yield* this.bundled.listOwners();
     for (const { owner } of frameworks.all()) yield owner;
     for (const { owner } of ledger.reservations.allVolumes()) yield owner;
