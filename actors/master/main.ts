@@ -58,8 +58,8 @@ void runProcess({
     const isNameWrong = config.hostname === hostname() && isOnlyAtLocalhost(settings);
     const { history: directory, historyMib = directory === undefined ? 32 : 1024 } = config;
     const unlock = directory === undefined ? undefined : await lockDirectory(directory);
-    const history = directory === undefined ? undefined : new SqliteHistory(directory, log);
     const trusted = directory === undefined ? undefined : openTrustedClock(directory, log);
+    const history = directory === undefined ? undefined : new SqliteHistory(directory, log);
     const storage =
       directory === undefined ? undefined : openFileStorage(join(directory, 'secrets'));
     if (history === undefined) log.warn('history is kept in memory only: give --history DIR');

@@ -1,5 +1,5 @@
 /** Stores the state of a process's trusted clock in `clock.json`. */
-import { readFileSync } from 'node:fs';
+import { globSync, readFileSync, statSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
@@ -16,7 +16,10 @@ const storedClock = z.object({
   steps: z.array(z.object({ sizeMs: z.number(), leftMs: z.number() })),
 });
 
-/** The caller must hold the lock of `directory`, and await `close` before it releases that. */
+/**
+ * The caller must hold the lock of `directory`, and await `close` before it releases that. A master
+ * must call this before it opens its history, which changes the times of files.
+ */
 export function openTrustedClock(directory: string, log: Logger) {
   const path = join(directory, 'clock.json');
   const bootId = readBootId();
@@ -28,7 +31,8 @@ export function openTrustedClock(directory: string, log: Logger) {
       .then(() => rename(`${path}.new`, path))
       .catch((error) => log.warn('cannot store the trusted time', { path, error }));
   };
-  const clock = new RetentionClock(systemClock, { stored: readState(path, bootId), save });
+  const stored = readState(path, bootId) ?? estimateState(directory);
+  const clock = new RetentionClock(systemClock, { stored, save });
   const close = () => {
     clock.save();
     return writing;
@@ -41,7 +45,18 @@ function readState(path: string, bootId: string): ClockState | undefined {
     const stored = storedClock.parse(JSON.parse(readFileSync(path, 'utf8')));
     return stored.bootId === bootId ? stored : { ...stored, uptimeMs: undefined };
   } catch {
-    // This is the first start, or the file is damaged. Only other hosts can then correct the clock.
+    // This is the first start, or the file is damaged.
     return undefined;
   }
+}
+
+/**
+ * Takes the last write for the last reading, as after an upgrade from release 1.3. An idle history is
+ * not written, but closing it changes the directory.
+ */
+function estimateState(directory: string): ClockState | undefined {
+  const names = globSync(['clock.json', 'history.sqlite*'], { cwd: directory });
+  if (names.length === 0) return undefined;
+  const times = ['.', ...names].map((name) => statSync(join(directory, name)).mtimeMs);
+  return { wallMs: Math.max(...times), watchedMs: 0, steps: [] };
 }
