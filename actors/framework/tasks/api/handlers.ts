@@ -81,6 +81,7 @@ export function createTaskHandlers(
       validateRepeat(archived, submission);
       return { taskId: archived.id, state: archived.state };
     }
+    uses.requireUnusedKey(request.idempotencyKey, owner);
     const { id, order, chart, directoryMarker } = submitTask(
       submitDeps,
       entrance,

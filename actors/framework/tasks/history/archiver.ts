@@ -10,13 +10,14 @@ import { getTrustedClock } from '#actors/core/retention-clock.ts';
 import type { UseReport } from '#protocol/tasks/in-use.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { MetricsCollector } from '../lifecycle/metrics.ts';
+import { isUserKey } from '../model/identity.ts';
 import type { SealedPayload } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { buildDeleteWrites, decodeTaskNode } from '../model/task-codec.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { Accounting, type RequiredWatermark } from './accounting.ts';
 import type { Retention } from './options.ts';
-import { isUserKey, toHistoryRecord } from './records.ts';
+import { toHistoryRecord } from './records.ts';
 import { getWatermark, type HistoryReplica } from './replica.ts';
 import { canArchive, selectDueTasks } from './retention.ts';
 

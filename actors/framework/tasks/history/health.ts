@@ -17,10 +17,9 @@ import {
 } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { HistoryView } from '#protocol/tasks/history-api.ts';
-import { deriveTaskId } from '../model/identity.ts';
+import { deriveTaskId, isUserKey } from '../model/identity.ts';
 import type { Archiver, ArchiverDeps } from './archiver.ts';
 import type { ReplicaStatus } from './messages.ts';
-import { isUserKey } from './records.ts';
 import { getWatermark } from './replica.ts';
 
 const LOG_MS = 60_000;

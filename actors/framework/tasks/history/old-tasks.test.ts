@@ -132,3 +132,47 @@ test('a lost part blocks new keys only until its own keys have expired', () => {
   pass(2);
   expect(cluster.ask('task.submit', request)).toHaveProperty('taskId');
 });
+
+test('the old retry of an element still stands for that element', () => {
+  start();
+  const array = archive({ array: { values: ['a', 'b'] }, env: { OTHER: 'dropped' } });
+  const { taskId } = cluster.ask('task.retry', { taskId: `${array}_1` }) as TaskReplies['retry'];
+  cluster.world.runUntil(() => cluster.stateInTree(taskId) === undefined);
+  const { MESOZOO_VALUE } = cluster.get(taskId).request.env;
+  pass(9);
+  const dependent = { name: 'next', command: 'true', dependsOn: [{ taskId, elements: '1' }] };
+  expect(cluster.refusal('task.submit', dependent)).toBeUndefined();
+  expect(cluster.get(taskId).request.env).toEqual({
+    MESOZOO_ARRAY_ID: array,
+    MESOZOO_INDEX: '1',
+    MESOZOO_VALUE,
+  });
+});
+
+test('an expired key is not reused while a live task depends on its id', () => {
+  start();
+  const old = archive();
+  pass(9);
+  const gate = cluster.submit({ name: 'gate', held: true });
+  const taskId = cluster.submit({ name: 'next', dependsOn: [old, gate] });
+  const request = { name: 'new', command: 'false', idempotencyKey: 'k' };
+  expect(cluster.refusal('task.submit', request)?.code).toBe('IDEMPOTENCY_CONFLICT');
+  cluster.ask('task.kill', { taskId });
+  expect(cluster.refusal('task.submit', request)).toBeUndefined();
+});
+
+test("a leader that lacks a key's latest task does not run a dependent on the earlier one", () => {
+  const first = start();
+  const id = archive();
+  pass(9);
+  const records = [first.history.get(id)!];
+  archive();
+  first.kill();
+  cluster.expireSessions(first);
+  const second = addMaster('m2');
+  second.history.write({ records, nowMs: 0, oldestMs: 0, bytesMax: 1e9 }, () => undefined);
+  cluster.lead(second);
+  cluster.run(31_000);
+  const dependent = { name: 'next', command: 'true', dependsOn: [id] };
+  expect(cluster.refusal('task.submit', dependent)?.code).toBe('NO_HISTORY');
+});

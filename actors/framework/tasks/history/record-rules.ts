@@ -146,7 +146,9 @@ function compact(record: TaskRecord): TaskRecord {
   try {
     const state = JSON.parse(record.body);
     const { payload, directoryAgents, directoryMarker, ...task } = state.task;
-    if (task.request !== undefined) task.request.env = {};
+    // Only these say which element a retry stands for, and so how its output file is named.
+    const { MESOZOO_ARRAY_ID, MESOZOO_INDEX, MESOZOO_VALUE } = task.request?.env ?? {};
+    if (task.request) task.request.env = { MESOZOO_ARRAY_ID, MESOZOO_INDEX, MESOZOO_VALUE };
     const body = JSON.stringify({ ...state, directoryAgents: undefined, task });
     return { ...record, body, isCompacted: true };
   } catch {

@@ -1,8 +1,7 @@
 /** Converts tasks to history records. */
 
 import type { TaskRecord } from '#actors/ports/history-store.ts';
-import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
-import { hashRequest } from '../model/identity.ts';
+import { hashRequest, isUserKey } from '../model/identity.ts';
 import type { SealedPayload } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { type TaskStateNode, toStateNode, toTaskNode } from '../model/task-codec.ts';
@@ -10,11 +9,6 @@ import { toColumns } from '../store/filter.ts';
 
 /** How long a client-generated key is kept: much longer than any client retries a request. */
 const AUTOMATIC_KEY_MS = 3_600_000;
-
-/** Whether the key was chosen by a user, who relies on it for the whole retention period. */
-export function isUserKey(key: string | undefined): boolean {
-  return key !== undefined && !key.startsWith(AUTOMATIC_KEY_PREFIX);
-}
 
 /**
  * `payload` must include its content. A key's lifetime starts now, because the task's end time

@@ -25,7 +25,7 @@ import {
 } from '#protocol/tasks/in-use.ts';
 import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import { deriveTaskId } from '../model/identity.ts';
+import { deriveTaskId, isUserKey } from '../model/identity.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 
@@ -134,6 +134,21 @@ export class UseTracker {
     all.sort((a, b) => +this.referenceCounts.has(a) - +this.referenceCounts.has(b));
     this.evicted = new Set(all.slice(-EVICTIONS_MAX));
     this.records.put(EVICTED, [...this.evicted]);
+  }
+
+  /**
+   * Throws IDEMPOTENCY_CONFLICT if a live task depends on the archived task of an expired key. A new
+   * task would get the same id, and the next leader would take it for that dependency.
+   */
+  requireUnusedKey(key: string | undefined, owner: string): void {
+    if (!isUserKey(key)) return;
+    const id = deriveTaskId(key!, owner);
+    const earlier = this.taskStore.get(id) ? undefined : this.taskStore.find(id);
+    if (earlier !== undefined && this.referenceCounts.has(earlier.order))
+      throw new MesozooError(
+        'IDEMPOTENCY_CONFLICT',
+        `the idempotency key ${JSON.stringify(key)} belongs to task ${id}, on which a live task depends: wait for its end, or use another key`,
+      );
   }
 
   hasLostArtifacts(task: Task): boolean {

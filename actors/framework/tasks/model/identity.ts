@@ -7,6 +7,7 @@ import type { Random } from '#actors/ports/actor.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
+import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { Task } from './task.ts';
 
@@ -89,4 +90,9 @@ function serializeComparable(request: TaskRequest): string {
     beginAtMs: undefined,
     deadlineAtMs: undefined,
   });
+}
+
+/** Whether the key was chosen by a user, who relies on it for the whole retention period. */
+export function isUserKey(key: string | undefined): boolean {
+  return key !== undefined && !key.startsWith(AUTOMATIC_KEY_PREFIX);
 }

@@ -12,9 +12,9 @@ import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { countUncreated } from '../model/array-progress.ts';
-import { TASK_REFERENCE } from '../model/identity.ts';
+import { isUserKey, TASK_REFERENCE } from '../model/identity.ts';
 import { withoutContent } from '../model/submission.ts';
-import { getLastNumber, type Task } from '../model/task.ts';
+import { getLastNumber, getSubmittedTask, type Task } from '../model/task.ts';
 import { buildDeleteWrites, buildWrites, type StateEncoder } from '../model/task-codec.ts';
 import type { ArchivedTasks } from './archived-tasks.ts';
 import { ListIndex } from './list-index.ts';
@@ -94,6 +94,9 @@ export class TaskStore {
    */
   findStrictly(id: string): Task | undefined {
     const task = this.find(id as TaskId);
+    // The key of an old task may have been reused, and then the id means the later task.
+    if (task?.isCompacted && isUserKey(getSubmittedTask(task).request.idempotencyKey))
+      this.requireCompleteHistory?.();
     if (task !== undefined) return task;
     // A new leader may still be fetching the history from other masters, so the task may exist
     // although we did not find it. That is ruled out for a text that is no id (commands also try
