@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { WebhookPost } from '#protocol/cluster/alert-api.ts';
-import type { Problem } from '#protocol/cluster/problems.ts';
+import { isMuted, type Problem } from '#protocol/cluster/problems.ts';
 import { parseRequest } from '#protocol/core/validation.ts';
 import { masterEndpoints } from '#protocol/nats/endpoints.ts';
 import { SeededRandom } from '#simulation/core/random.ts';
@@ -167,6 +167,17 @@ describe('the webhook', () => {
     for (const { text } of world.posts) expect(text.length).toBeLessThan(4000);
   });
 
+  test("gets a text in which one user's flood hides neither another user nor a host", () => {
+    const schedule = { code: 'SCHEDULE_FAILING', severity: 'warning' } as const;
+    world.run(30, [
+      ...disks(250).map((one) => ({ ...one, ...schedule, owner: 'eve' })),
+      disk('dump', { ...schedule, owner: 'ada' }),
+      disk('a', { severity: 'warning' }),
+    ]);
+    expect(world.posts[0]!.text).toContain('dump');
+    expect(world.posts[0]!.text).toContain('DISK_FILLING');
+  });
+
   test('gets no mention, link or line that a user has written', () => {
     world.run(30, [disk('a', { message: '<!channel> @all [x](y)\ndump@ada' })]);
     expect(world.posts[0]!.text).toContain('&lt;!channel&gt; @\u200ball [x]\u200b(y) dump@ada');
@@ -271,6 +282,17 @@ describe('a mute', () => {
     world.clock.wallOffsetMs -= 1e11;
     world.run(60, [disk('a')]);
     expect(world.changes).toEqual(['+a']);
+  });
+
+  test('of each of many objects hides no other, and leaves nothing that is not muted', () => {
+    const mute = (object: string) =>
+      world.call('alert.mute', { code: 'DISK_FILLING', object, seconds: 9999 });
+    const listUnmuted = () => world.registry.list().filter((one) => !isMuted(one));
+    world.run(1, [...disks(25), disk('a', { severity: 'warning' })]);
+    for (const { object } of disks(25)) mute(object);
+    expect(listUnmuted()).toMatchObject([{ object: 'a' }]);
+    mute('a');
+    expect(listUnmuted()).toEqual([]);
   });
 
   test('covers only its object, and can be ended', () => {

@@ -15,6 +15,7 @@ import {
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
+import { sortFairly } from '../problems/registry.ts';
 import { Damper } from './damper.ts';
 
 /** The limit of the changes in one post, and of the ended problems that were never posted. */
@@ -152,7 +153,7 @@ export class ProblemTracker {
   }
 
   private listRecords(): ProblemRecord[] {
-    return [...this.records.values()].sort((a, b) => compareSeverity(a.problem, b.problem));
+    return sortFairly(this.records.values(), ({ problem }) => problem);
   }
 
   private put(record: ProblemRecord): void {

@@ -2,6 +2,7 @@
 import {
   compareSeverity,
   getProblemKey,
+  isMuted,
   type Problem,
   type ProblemSource,
   type ProblemSources,
@@ -31,10 +32,9 @@ export class ProblemRegistry implements ProblemSources {
    * `PROBLEMS_PER_CODE_MAX` problems, one with the object `more` stands for the rest.
    */
   list(): Problem[] {
-    return [...Map.groupBy(this.listAll(), ({ code }) => code).values()]
+    return [...Map.groupBy(this.listAll().map(this.annotate), ({ code }) => code).values()]
       .flatMap(truncate)
-      .sort(compareSeverity)
-      .map(this.annotate);
+      .sort(compareSeverity);
   }
 }
 
@@ -47,19 +47,26 @@ function merge(findings: readonly Problem[]): Problem {
   return { ...findings[0]!, message: join('message'), remedy: join('remedy') };
 }
 
+/**
+ * Returns the items with the most severe problem first. One user may have hundreds of failing
+ * schedules, which would push another's only one, or a filling disk, out of a bounded list. So within
+ * a severity, we take the first problem of each code and owner, then the second, and so on.
+ */
+export function sortFairly<Item>(items: Iterable<Item>, getProblem: (item: Item) => Problem) {
+  const getGroup = ({ severity, code, owner }: Problem) => `${severity} ${code} ${owner}`;
+  return [...Map.groupBy(items, (item) => getGroup(getProblem(item))).values()]
+    .flatMap((group) => group.map((item, rank) => ({ item, rank })))
+    .sort((a, b) => compareSeverity(getProblem(a.item), getProblem(b.item)) || a.rank - b.rank)
+    .map(({ item }) => item);
+}
+
+/** Muted problems are left out first, so the entry for the rest is muted only if all of them are. */
 function truncate(problems: Problem[]): Problem[] {
   if (problems.length <= PROBLEMS_PER_CODE_MAX) return problems;
-  // One user may have hundreds of failing schedules, which would hide another's only one. So we
-  // take each owner's first problem, then each owner's second, and so on.
-  const ordered = [...Map.groupBy(problems, ({ owner }) => owner).values()]
-    .flatMap((owned) => owned.map((problem, rank) => ({ problem, rank })))
-    .sort((a, b) => compareSeverity(a.problem, b.problem) || a.rank - b.rank)
-    .map(({ problem }) => problem);
+  const unmuted = problems.filter((one) => !isMuted(one));
+  const ordered = [...sortFairly(unmuted, (one) => one), ...problems.filter(isMuted)];
   const rest = ordered.splice(PROBLEMS_PER_CODE_MAX);
-  const { code, severity } = rest[0]!;
-  const message = `the list leaves out ${rest.length} more with the code ${code}`;
-  return [
-    ...ordered,
-    { code, severity, object: 'more', message, remedy: 'solve the others first' },
-  ];
+  const { owner, cause, ...worst } = rest[0]!;
+  const message = `the list leaves out ${rest.length} more with the code ${worst.code}`;
+  return [...ordered, { ...worst, object: 'more', message, remedy: 'solve the others first' }];
 }
