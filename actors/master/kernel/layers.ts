@@ -67,7 +67,6 @@ import { UsageStore } from '../operators/usage-store.ts';
 import { WriteBatcher } from '../persistence/write-batcher.ts';
 import { HostReports } from '../problems/host-reports.ts';
 import { ProblemRegistry } from '../problems/registry.ts';
-import { listClockProblems } from '../problems/untrusted-clock.ts';
 import { DirectoryProber } from '../relay/directories.ts';
 import { JoinedHostProxy } from '../relay/joined-hosts.ts';
 import { AgentRelay } from '../relay/relay.ts';
@@ -132,7 +131,6 @@ export function createBaseLayer(deps: KernelDeps) {
   const users = new UserStore({ clock, trustedClock, random, digest, localAccount });
   const { getHolder } = users;
   const problems = new ProblemRegistry();
-  problems.add(() => listClockProblems(trustedClock, options.hostname));
   return {
     clock,
     trustedClock,

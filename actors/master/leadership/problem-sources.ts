@@ -11,6 +11,7 @@ import { listDisconnectedFrameworks, listUnschedulable } from '../api/overview/o
 import { listImageProblems } from '../frameworks/image-permission.ts';
 import type { Kernel } from '../kernel/kernel.ts';
 import { ServerMonitor } from '../problems/server-monitor.ts';
+import { listClockProblems } from '../problems/untrusted-clock.ts';
 import { MissingRoutes } from '../relay/missing-routes.ts';
 import type { SubmissionListener } from '../submissions/listener.ts';
 
@@ -40,6 +41,10 @@ export function addKernelSources(
     const hosts = kernel.hosts.list();
     const reports = { hosts, agents: kernel.agents.listImpairedViews() };
     const services = kernel.catalog.listener?.listSummaries() ?? [];
+    // Under a supervisor, a master knows only the address of its host.
+    const { hostname } = kernel.options;
+    const ownHost = hosts.find(({ address, masters }) => address === hostname && masters > 0);
+    yield* listClockProblems(kernel.trustedClock, ownHost?.name ?? hostname);
     yield* servers.listProblems(hosts);
     yield* listHostProblems(reports);
     yield* listRemovedAgents(kernel);

@@ -98,6 +98,7 @@ describe('a schedule', () => {
     expect(cluster.ask('role.set', { role: 'short', timeoutSecondsMax: 10 }).error).toBeUndefined();
     cluster.run(MINUTE_MS);
     expect(listProblems()).toMatchObject([{ message: expect.stringMatching(/was refused$/) }]);
+    expect(listProblems()[0]!.remedy).toContain('mesozoo cron rm n@local');
   });
 
   test('may always take longer than its period', () => {
@@ -165,6 +166,16 @@ test('the leader notices a missing standby, and its return', () => {
   cluster.master('m2');
   cluster.run(5_000);
   expect(listKeys()).toEqual([]);
+});
+
+test("a step of the leader's clock is listed with the name of its host", () => {
+  const standalone = { name: 'n1', address: 'localhost', coords: [1], masters: 1, agents: 0 };
+  const data = JSON.stringify({ hosts: [], standalone });
+  cluster.coord.write('create', { path: treePaths.hostRegistry, data });
+  agent.silent = true;
+  cluster.world.clock.wallOffsetMs -= 365 * DAY_MS;
+  cluster.run(2_000);
+  expect(JSON.stringify(listProblems())).toContain('the clock of n1 is 365 days behind');
 });
 
 test('a table is a problem from 80 % of its limit', () => {

@@ -7,7 +7,10 @@ test('doctor reports failures, other versions and failing logs', () => {
   const report = {
     health: {
       status: 'unavailable',
-      problems: [{ status: 'unavailable', message: 'no quorum', remedy: '' }],
+      problems: [
+        { status: 'unavailable', message: 'no quorum', remedy: '' },
+        { status: 'degraded', message: 'full', remedy: '', mutedUntilMs: 1 },
+      ],
     },
     masters: [{ version }],
     coords: [{ version: '0.0.1' }],
@@ -18,6 +21,7 @@ test('doctor reports failures, other versions and failing logs', () => {
   } as unknown as ClusterReport;
   expect(Array.from(checkCluster(report), ({ level, text }) => `${level} ${text}`)).toEqual([
     'error no quorum',
+    'warning muted: full',
     expect.stringMatching(/^warning .* processes run 0\.0\.1:/),
     expect.stringMatching(/^error agent-1 cannot write its log \(ENOSPC; lines dropped: 3/),
   ]);

@@ -3,7 +3,7 @@
 import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { formatHealth } from '#protocol/cluster/health.ts';
-import { formatProblem } from '#protocol/cluster/problems.ts';
+import { formatProblem, isMuted } from '#protocol/cluster/problems.ts';
 import { MEMBERSHIP_FILE, readMembership } from '#runtime/auth/membership.ts';
 import { findMembership } from '#runtime/nats/user-connection.ts';
 import { version } from '#runtime/process/version.ts';
@@ -143,8 +143,10 @@ function* checkAgentLimits({ state }: ClusterReport, checkedHost: string | undef
 
 export function* checkCluster({ health, masters, coords, state, processes }: ClusterReport) {
   if (health.status === 'healthy') yield ok(formatHealth(health));
-  for (const problem of health.problems)
-    yield (problem.status === 'unavailable' ? error : warning)(formatProblem(problem));
+  for (const problem of health.problems) {
+    const text = `${isMuted(problem) ? 'muted: ' : ''}${formatProblem(problem)}`;
+    yield (problem.status === 'unavailable' ? error : warning)(text);
+  }
   const members = [...masters, ...coords, ...(state?.agents ?? [])];
   const others = new Set(members.map((each) => each.version ?? 'an unknown version'));
   others.delete(version);

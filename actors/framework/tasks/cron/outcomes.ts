@@ -72,29 +72,19 @@ export function assessSchedule(
     ? `end the current run with "mesozoo kill ${live.order}" if it is stuck`
     : `try again with "mesozoo cron run ${id}"`;
   const remedy = `its owner or an operator can see "mesozoo ${evidence}", and ${next}`;
-  if (failure !== undefined) {
-    const cause =
-      failure.task === undefined ? 'its run was refused' : `task ${failure.task} did not succeed`;
-    return [
-      {
-        code: 'SCHEDULE_FAILING',
-        ...about,
-        message: `${subject} is failing, because ${cause}`,
-        remedy,
-      },
-    ];
+  if (failure === undefined) {
+    const cause = live
+      ? `task ${live.order} is still ${live.chart.isActive ? 'running' : 'waiting'}`
+      : 'its runs were skipped';
+    const message = `${subject} is overdue, because ${cause}`;
+    return [{ code: 'SCHEDULE_OVERDUE', ...about, message, remedy }];
   }
-  const cause = live
-    ? `task ${live.order} is still ${live.chart.isActive ? 'running' : 'waiting'}`
-    : 'its runs were skipped';
-  return [
-    {
-      code: 'SCHEDULE_OVERDUE',
-      ...about,
-      message: `${subject} is overdue, because ${cause}`,
-      remedy,
-    },
-  ];
+  const isRefused = failure.task === undefined;
+  const cause = isRefused ? 'its run was refused' : `task ${failure.task} did not succeed`;
+  const message = `${subject} is failing, because ${cause}`;
+  // If the owner was removed, every further run is refused too.
+  const removal = isRefused ? `, or remove the schedule with "mesozoo cron rm ${id}"` : '';
+  return [{ code: 'SCHEDULE_FAILING', ...about, message, remedy: remedy + removal }];
 }
 
 export function buildSuccessMetric(schedules: Iterable<Schedule>): MetricFamily {
