@@ -7,13 +7,16 @@ import { type AgingCluster, LIVE_MEMORY } from './cluster.ts';
 /** Values by the name of their series, which ends in the unit. */
 export type Sample = Record<string, number>;
 
-/** By how much a series may rise from the first to the last third of a year. */
+/**
+ * By how much a series may rise from the first to the last third of a year. Those are 240 days
+ * apart, so one leaked file a day, or one znode for each user, exceeds it.
+ */
 const TOLERANCES: Readonly<Record<string, number>> = {
   'live MiB': 1.5,
-  znodes: 25,
+  znodes: 20,
   'tree KiB': 32,
   'disk KiB': 1024,
-  files: 60,
+  files: 120,
 };
 
 /**
@@ -84,14 +87,16 @@ export async function listOversizedFiles(host: LabHost): Promise<string[]> {
   return text === '' ? [] : [`${host.name} has files beyond their bounds: ${text}`];
 }
 
-/** Compares the medians of the first and the last third of the samples, for each series. */
+/**
+ * Compares the lowest values in the first and the last third of the samples, for each series. Some
+ * sweeps run once in a real minute, so their garbage piles up for two months of the drill.
+ */
 export function measureGrowth(samples: readonly Sample[]) {
   const third = Math.ceil(samples.length / 3);
   return Object.keys(samples.at(-1)!).map((name) => {
-    const [before, after] = [samples.slice(0, third), samples.slice(-third)].map((part) => {
-      const values = part.map((sample) => sample[name] ?? 0).sort((a, b) => a - b);
-      return values[values.length >> 1]!;
-    }) as [number, number];
+    const [before, after] = [samples.slice(0, third), samples.slice(-third)].map((part) =>
+      Math.min(...part.map((sample) => sample[name] ?? 0)),
+    ) as [number, number];
     const unit = Object.keys(TOLERANCES).find((one) => name.endsWith(one));
     return {
       text: `${name}: ${+before.toFixed(1)} -> ${+after.toFixed(1)}`,

@@ -195,7 +195,10 @@ export class Work {
   private accountDay(day: number): Promise<string> {
     const [start, end] = [day, day + 1].map((one) => this.cluster.clocks.formatDate(one));
     const fields = 'jobid,jobname,state,submit,end,nodelist,workdir,alloctres';
-    return this.cluster.head.runOk(`TZ=UTC sacct -XnP -S ${start} -E ${end} -o ${fields}`, 'ada');
+    return this.cluster.head.runOk(
+      `TZ=UTC sacct -u ada -XnP -S ${start} -E ${end} -o ${fields}`,
+      'ada',
+    );
   }
 
   private async deploy(): Promise<void> {
