@@ -23,6 +23,7 @@ const freePlaceholders: readonly string[] = [
     'uri',
     'attempts',
     'codes',
+    'object',
     'factor',
     'position',
     'count',

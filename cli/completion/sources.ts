@@ -4,6 +4,7 @@
  */
 
 import { actorKinds } from '#protocol/cluster/inspection-api.ts';
+import { problemCodes } from '#protocol/cluster/problems.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
@@ -40,6 +41,7 @@ export const sources: Readonly<Record<string, Source>> = {
   tasks: (deps) => completeTasks(deps),
   'task-name': (deps) => completeTasks(deps, 'names'),
   states: () => toCandidates(taskStates.map((state) => formatState(state))),
+  code: () => toCandidates(Object.keys(problemCodes)),
   queue: completeQueues,
   role: completeRoles,
   user: completeUsers,
