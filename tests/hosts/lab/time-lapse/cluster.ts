@@ -142,7 +142,11 @@ export class AgingCluster {
         ? 'mesozoo up --no-example'
         : await this.head.runOk('mesozoo host invite --coord --master');
     const probe = this.measuresMemory
-      ? ['NODE_OPTIONS=--require=/mnt/memory-probe.cjs', `SOAK_LIVE_DIRECTORY=${LIVE_MEMORY}`]
+      ? [
+          'NODE_OPTIONS=--require=/mnt/memory-probe.cjs',
+          `SOAK_LIVE_DIRECTORY=${LIVE_MEMORY}`,
+          'SOAK_LIVE_OMITS_CODE=1',
+        ]
       : [];
     // The unit keeps only mesozoo's own variables, so we add the probe's to its file.
     await host.runOk(`set -e; export ${[...variables, ...probe].join(' ')}

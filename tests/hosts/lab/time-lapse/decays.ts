@@ -17,11 +17,6 @@ export interface Decay {
   readonly problems: readonly string[];
   /** The keys of further problems that this decay can cause, depending on the timing. */
   readonly consequences?: readonly string[];
-  /**
-   * It restarts servers. No day passes until the repair, because the day's checks need every
-   * server's files.
-   */
-  readonly restartsServers?: boolean;
   inject(): unknown;
   repair(): unknown;
 }
@@ -117,7 +112,6 @@ export const decays = {
     return {
       problems: listOutageProblems(host),
       consequences: [SHOP_DEGRADED],
-      restartsServers: true,
       inject: () => host.cutPower(),
       repair: () => cluster.boot(host),
     };
@@ -130,13 +124,23 @@ export const decays = {
   'all-boot-a-year-ahead': ({ cluster }) => ({
     problems: ['CLOCK_UNTRUSTED cluster'],
     consequences: [SHOP_DEGRADED],
-    restartsServers: true,
     inject: () => reboot(cluster, cluster.servers, YEAR_SECONDS),
     repair: () => reboot(cluster, cluster.servers, 0),
   }),
 } satisfies Record<string, (deps: DecayDeps) => Decay>;
 
 export type DecayName = keyof typeof decays;
+
+const RESTARTS: readonly DecayName[] = [
+  'power-cut',
+  'one-boot-a-year-ahead',
+  'one-boot-a-year-behind',
+  'all-boot-a-year-ahead',
+];
+
+export function hasRestart(names: readonly DecayName[]): boolean {
+  return names.some((name) => RESTARTS.includes(name));
+}
 
 function byFlag(cluster: AgingCluster, name: string): Pick<Decay, 'inject' | 'repair'> {
   return { inject: () => cluster.setFlag(name, true), repair: () => cluster.setFlag(name, false) };
@@ -148,7 +152,6 @@ function bootWithWrongClock({ cluster, random }: DecayDeps, errorSeconds: number
     problems: [`CLOCK_SKEW host/${host.name}`],
     // On a slow machine, the boot itself lasts long enough to be posted.
     consequences: [...listOutageProblems(host), SHOP_DEGRADED],
-    restartsServers: true,
     inject: () => reboot(cluster, [host], errorSeconds),
     repair: () => cluster.clocks.setError(host, 0),
   };

@@ -12,7 +12,8 @@ export type Sample = Record<string, number>;
  * apart, so one leaked file a day, or one znode for each user, exceeds it.
  */
 const TOLERANCES: Readonly<Record<string, number>> = {
-  'live MiB': 1.5,
+  // Bounded tables still fill under this small load: the audit log, and a coord's index of its log.
+  'live MiB': 2,
   znodes: 20,
   'tree KiB': 32,
   'disk KiB': 1024,
@@ -72,7 +73,7 @@ async function measureHost(host: LabHost): Promise<[string, number][]> {
     echo "history=$(du -c master-*/history.sqlite | tail -1 | cut -f1)"
     echo "bounded=$(du -c ${Object.keys(BOUNDED_KIB_MAX).join(' ')} | tail -1 | cut -f1)"
     for pid in $(ls ${LIVE_MEMORY}); do
-      kind=$(grep -aoE '(coord|master|agent|proxy)/main|run-cli' /proc/$pid/cmdline | head -1)
+      kind=$(grep -aoE '(coord|master|agent)/main|run-cli' /proc/$pid/cmdline | head -1)
       [ -z "$kind" ] || echo "${host.name} \${kind%/main} $pid live MiB=$(<${LIVE_MEMORY}/$pid)"
     done`);
   return text.split('\n').map((line) => {

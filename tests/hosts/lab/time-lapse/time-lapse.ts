@@ -6,7 +6,7 @@ import { saveEvidence } from '../drill/drill.ts';
 import { Timeline, waitFor } from '../drill/timeline.ts';
 import { Lab } from '../lab.ts';
 import { AgingCluster } from './cluster.ts';
-import { type Decay, type DecayName, decays } from './decays.ts';
+import { type Decay, type DecayName, decays, hasRestart } from './decays.ts';
 import { listOversizedFiles, measureGrowth, type Sample, takeSample } from './growth.ts';
 import { Inbox } from './inbox.ts';
 import { Work } from './work.ts';
@@ -15,6 +15,7 @@ const YEAR_DAYS = 365;
 export const THREE_YEARS_DAYS = 3 * YEAR_DAYS + 1;
 /** Hosts poll for due backups and renewals in real seconds, which must not be months here. */
 const DAY_MS_MIN = 1000;
+const FIRST_DECAY_DAY = 3;
 const SAMPLE_INTERVAL_DAYS = 24;
 /** Generous: it only catches a post that never comes. */
 const POST_TIMEOUT_MS = 480_000;
@@ -69,9 +70,14 @@ class TimeLapse {
     const { cluster, random, work, inbox, timeline } = this;
     await cluster.start();
     await work.begin();
-    // The decays are spread over two thirds of the time. A restart would hide a leak in the rest.
-    for (const [at, group] of random.shuffle(groups).entries()) {
-      await this.runUntilDay(((at + random.between(0.2, 0.8)) * days * 2) / 3 / groups.length);
+    // The last third is left for measuring growth. Restarts are due in the first, because they would
+    // hide a leak, and a new process needs a year of this load to fill its caches.
+    const planned = groups.map((group) => ({
+      group,
+      day: random.between(FIRST_DECAY_DAY, (days * (hasRestart(group) ? 1 : 1.8)) / 3),
+    }));
+    for (const { group, day } of planned.sort((a, b) => a.day - b.day)) {
+      await this.runUntilDay(day);
       await this.runDecays(group);
     }
     await this.runUntilDay(days);
@@ -102,7 +108,8 @@ class TimeLapse {
     const { cluster, work, random, inbox } = this;
     const group: Decay[] = names.map((name) => decays[name]({ cluster, work, random }));
     const keys = group.flatMap(({ problems }) => problems);
-    const restartsServers = group.some((decay) => decay.restartsServers);
+    // No day passes while a server is away, because the day's checks need every server's files.
+    const restartsServers = hasRestart(names);
     const waitForPosts = (goal: string, doDaysPass: boolean, listMissing: () => string[]) => {
       const poll = async () => {
         await (doDaysPass ? this.runDay() : pause(DAY_MS_MIN));

@@ -22,7 +22,7 @@ const SMALL_ON_SERVERS = {
   resources: { cpus: 0.1, mem: 64 },
   constraints: [{ attribute: 'hostname', in: SERVERS }],
 };
-const POLLING = { intervalMs: 100 };
+const POLLING = { intervalMs: 250 };
 /** The last day on which output and keys must still exist, counted from their last use. */
 const KEPT_DAYS = 6;
 const HISTORY_DAYS = 3 * 365;
