@@ -103,7 +103,10 @@ test('rows are sorted, with ties broken by newest first', () => {
 });
 
 test.each([
-  ['colour:red', 'Unknown key "colour:". Valid keys are state, role, owner, agent, since, before, id.'],
+  [
+    'colour:red',
+    'Unknown key "colour:". Valid keys are state, role, owner, agent, since, before, id.',
+  ],
   ['constructor:x', 'Unknown key "constructor:"'],
   ['state:asleep', 'Unknown state "asleep". Valid states are failed, running'],
   ['owner:', '"owner:" needs a value.'],

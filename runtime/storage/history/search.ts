@@ -14,7 +14,12 @@ const SELECT = `SELECT id, number, position, array, name, queue, owner, state, a
 /** SQLite refuses a very long pattern. A shortened one only matches more. */
 const PATTERN_LENGTH_MAX = 64;
 
-export function searchCompacted(connection: Connection, hints: SearchHints, after: SearchPage['next'], count: number): SearchPage {
+export function searchCompacted(
+  connection: Connection,
+  hints: SearchHints,
+  after: SearchPage['next'],
+  count: number,
+): SearchPage {
   const { sinceMs = 0, beforeMs = Infinity, text = '', queuePart = '', agentPart = '' } = hints;
   const from = after ? [after.endedAtMs, after.slot] : [beforeMs, 0];
   const [next] = connection.rows<SearchPage['next']>(FIND_LAST, ...from, sinceMs, count - 1);
