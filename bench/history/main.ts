@@ -3,7 +3,7 @@
  *
  * The part `peers` compares disk and `sacct` with the previous release and slurmdbd. The part `million`
  * compares a cluster that has a million jobs with a fresh one, which has only those of today. The
- * systems take turns, and the run fails if their `sacct` prints different text.
+ * systems take turns, and the run fails if their `sacct` prints different jobs.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -136,7 +136,15 @@ function measureSacct(
   title: string,
   listArguments: (round: number) => string[],
 ): Promise<Figure[]> {
-  const outputs: string[][] = [];
+  const outputs = new Map<string, string[]>();
+  const requireSame = (key: string, lines: string[]) => {
+    const first = outputs.get(key) ?? lines;
+    outputs.set(key, first);
+    const at = lines.findIndex((line, index) => line !== first[index]);
+    if (at < 0) return;
+    console.error(`THE OUTPUTS DIFFER in line ${at + 1}:\n${first[at]}\n${lines[at]}`);
+    process.exitCode = 1;
+  };
   return measure(
     [
       [`sacct, ${title}: cpu of command and servers`, 'ms'],
@@ -149,12 +157,12 @@ function measureSacct(
       const { cpuMs, wallMs, stdout } = await contender.run(...SACCT, ...listArguments(round));
       const serversMs = cpuTimeMs(pids) - beforeMs;
       const lines = stdout.split('\n');
-      outputs[round] ??= lines;
-      const at = lines.findIndex((line, index) => line !== outputs[round]![index]);
-      if (at >= 0) {
-        console.error(`THE OUTPUTS DIFFER in line ${at + 1}:\n${outputs[round][at]}\n${lines[at]}`);
-        process.exitCode = 1;
-      }
+      // Slurm omits a step that starts after the window, and both of our releases print it.
+      requireSame(
+        `jobs ${round}`,
+        lines.filter((line) => !/^\d+\./.test(line)),
+      );
+      if (contender !== contenders.get('slurmdbd')) requireSame(`steps ${round}`, lines);
       return [cpuMs + serversMs, wallMs, lines.length - 1];
     },
   );
