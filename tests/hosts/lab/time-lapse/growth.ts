@@ -22,10 +22,16 @@ const TOLERANCES: Readonly<Record<string, number>> = {
 
 /**
  * These have a fixed size, which the drill's small load may not reach in three years. Logs are
- * rotated, and a server packs the installation when it first invites a host. So they are checked
- * against that size, in KiB for one file or directory.
+ * rotated, an agent's journal is compacted at 4 MiB, and a server packs the installation when it
+ * first invites a host. So they are checked against that size, in KiB for one file or directory.
  */
-const BOUNDED_KIB_MAX = { 'logs/*': 9 * 1024, 'coord-*/state': 200 * 1024, install: 100 * 1024 };
+const BOUNDED_KIB_MAX = {
+  'logs/*': 9 * 1024,
+  'coord-*/state': 200 * 1024,
+  'proxy/proxy.log*': 9 * 1024,
+  'agent-*/state': 6 * 1024,
+  install: 100 * 1024,
+};
 
 const AUDIT_PAGE_ENTRIES = 16;
 
