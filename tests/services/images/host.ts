@@ -242,7 +242,8 @@ export class ImageHost {
 function buildHostFiles({ directory, socket, namespacePid }: TestEngine): Files {
   const plugins = join(process.env.DOCKER_CONFIG ?? `${process.env.HOME}/.docker`, 'cli-plugins');
   return {
-    'docker/config.json': JSON.stringify({ cliPluginsExtraDirs: [plugins] }),
+    // An account that may not read a listed directory gets no plug-ins, not even the system's.
+    'docker/config.json': JSON.stringify({ cliPluginsExtraDirs: [plugins].filter(existsSync) }),
     enter: `#!/bin/sh
 export PATH='${directory}/files/bin:${dirname(MESOZOO)}:${process.env.PATH}' no_proxy='*'
 export DOCKER_HOST='unix://${socket}' DOCKER_CONFIG='${directory}/docker'
