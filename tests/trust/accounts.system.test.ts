@@ -73,9 +73,10 @@ it.each([`${ADA}`, '777001', '0', '00', '0e0'])(
 
 it.each(['0', '00', '0e0'])('the account "%s" gets neither --user nor images', async (name) => {
   await expect(as(name)('submit', '--user', 'ada', '--', 'id')).rejects.toThrow('only root may');
-  await expect(as(name)('submit', '--image', 'app', '--', 'id')).rejects.toThrow(
-    'may not run images',
-  );
+  // For its first seconds a leader queues any image, because the owner's own agent may be about to
+  // register. An attached `submit` would then wait for ever.
+  const submit = () => as(name)('submit', '--detach', '--image', 'app', '--', 'id').catch(String);
+  await expect.poll(submit, { timeout: 50_000, interval: 1000 }).toContain('may not run images');
 });
 
 it('an account reads its own files, and none of the uid that its name looks like', async () => {
