@@ -53,6 +53,16 @@ describe('contexts', () => {
     expect(readSaved()).toEqual({ contexts: {} });
   });
 
+  test('take the login from the variables if no address is given', async () => {
+    const MESOZOO_NATS = 'tls://ci:u_1@a:4223,tls://ci:u_1@b:4223';
+    cluster.env = { HOME: home, MESOZOO_NATS, MESOZOO_CA: '/ca.pem', MESOZOO_CLUSTER: 'big' };
+    await run('context add prod');
+    await run('context add other --nats c:3');
+    const nats = ['tls://a:4223', 'tls://b:4223'];
+    const prod = { nats, cluster: 'big', user: 'ci', password: 'u_1', tls: { ca: '/ca.pem' } };
+    expect(readSaved()).toEqual({ contexts: { prod, other: { nats: 'c:3' } } });
+  });
+
   test('store a token, a credentials file and TLS files, with absolute paths', async () => {
     cluster.stdin = 't0k3n';
     await run('context add a --nats a --token-stdin --use');

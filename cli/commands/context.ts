@@ -4,7 +4,12 @@
  */
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { readAddress, resolveLoginFile } from '#runtime/nats/login/address.ts';
+import {
+  type NatsLogin,
+  readAddress,
+  resolveLoginFile,
+  toLogin,
+} from '#runtime/nats/login/address.ts';
 import type { Credentials } from '#runtime/nats/login/servers.ts';
 import { resolveAddress } from '../core/config/address.ts';
 import {
@@ -58,7 +63,7 @@ Contexts are stored in ~/.config/mesozoo/config.json ($XDG_CONFIG_HOME), readabl
 MESOZOO_CONFIG select another file. Precedence: --nats or --context, MESOZOO_NATS, MESOZOO_CONTEXT, the current context.
 
 Examples:
-  mesozoo context add prod --nats nats://a:4222,nats://b:4222 --creds ~/prod.creds --use
+  (eval "$(ssh head mesozoo user login ada)" && mesozoo context add prod --use)
   mesozoo context add test --nats nats://127.0.0.1:4522
   mesozoo context ls
   mesozoo --context test ps`,
@@ -147,8 +152,9 @@ Examples:
   });
   add(
     'add <new-context>',
-    'save an address and its credentials as a context',
+    'save an address and its credentials as a context; by default, those of MESOZOO_NATS',
     [
+      'add prod --use',
       'add test --nats nats://127.0.0.1:4522 --cluster mz',
       'add prod --nats tls://a:4222,tls://b:4222 --creds ~/prod.creds --tls-ca ca.pem --use',
       'add staging --nats nats://c:4222 --user client --password-stdin < secret',
@@ -164,7 +170,8 @@ Examples:
       const stdin = Buffer.from(
         options.passwordStdin || options.tokenStdin ? await deps.platform.readStdin() : [],
       );
-      const entry = buildEntry(command, options, stdin.toString('utf8').replace(/\r?\n$/, ''));
+      const secret = stdin.toString('utf8').replace(/\r?\n$/, '');
+      const entry = buildEntry(command, options, secret, env);
       const config = {
         ...file.config,
         contexts: { ...file.config.contexts, [name]: entry },
@@ -214,10 +221,12 @@ function validateName(name: string): void {
 }
 
 /** Stores file paths as absolute paths, because later commands may run in another directory. */
-function buildEntry(command: Command, options: AddOptions, secret: string): ContextEntry {
-  const nats = getStringOption(command, 'nats');
-  if (nats === undefined)
-    throw new MesozooError('BAD_ARGUMENT', 'specify the address, for example --nats nats://a:4222');
+function buildEntry(
+  command: Command,
+  options: AddOptions,
+  secret: string,
+  env: CommandDeps['platform']['env'],
+): ContextEntry {
   if ((options.user !== undefined) !== (options.passwordStdin === true))
     throw new MesozooError('BAD_ARGUMENT', '--user and --password-stdin must be used together');
   if ((options.passwordStdin || options.tokenStdin) && secret === '')
@@ -225,22 +234,46 @@ function buildEntry(command: Command, options: AddOptions, secret: string): Cont
       'BAD_ARGUMENT',
       'expected a password or token on stdin, but it was empty',
     );
-  const cluster = getStringOption(command, 'cluster');
-  const servers = nats.split(',').map((each) => each.trim());
+  const login = {
+    ...(options.user !== undefined && { user: options.user, password: secret }),
+    ...(options.tokenStdin === true && { token: secret }),
+    ...(options.creds !== undefined && { creds: resolveLoginFile(options.creds, '--creds') }),
+    ...(options.nkey !== undefined && { nkey: resolveLoginFile(options.nkey, '--nkey') }),
+  };
   const tls = {
     ...(options.tlsCa !== undefined && { ca: resolveLoginFile(options.tlsCa, '--tls-ca') }),
     ...(options.tlsCert !== undefined && { cert: resolveLoginFile(options.tlsCert, '--tls-cert') }),
     ...(options.tlsKey !== undefined && { key: resolveLoginFile(options.tlsKey, '--tls-key') }),
     ...(options.tlsFirst === true && { handshakeFirst: true }),
   };
+  const written = { ...login, ...(Object.keys(tls).length > 0 && { tls }) };
+  const url = getStringOption(command, 'nats');
+  const { nats, ...rest } =
+    url === undefined ? readExported(written, env) : { nats: url, ...written };
+  const servers = nats.split(',').map((each) => each.trim());
+  const cluster = getStringOption(command, 'cluster');
   return {
     nats: servers.length === 1 ? nats.trim() : servers,
+    ...rest,
     ...(cluster !== undefined && { cluster }),
-    ...(options.user !== undefined && { user: options.user, password: secret }),
-    ...(options.tokenStdin === true && { token: secret }),
-    ...(options.creds !== undefined && { creds: resolveLoginFile(options.creds, '--creds') }),
-    ...(options.nkey !== undefined && { nkey: resolveLoginFile(options.nkey, '--nkey') }),
-    ...(Object.keys(tls).length > 0 && { tls }),
+  };
+}
+
+/** Returns the login that the variables of `user login` or `whoami --env` give this shell. */
+function readExported(written: NatsLogin, env: CommandDeps['platform']['env']) {
+  if (!env.MESOZOO_NATS)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      'specify the address, for example --nats nats://a:4222, or first run the lines that "mesozoo user login USER" prints on the cluster',
+    );
+  const address = readAddress(env.MESOZOO_NATS, 'MESOZOO_NATS', written, env);
+  // An optional CA belongs to another cluster, for which this shell has it. In a context, it would
+  // make TLS required.
+  const tls = address.tls?.isOptional ? undefined : address.tls;
+  return {
+    nats: address.url,
+    cluster: env.MESOZOO_CLUSTER || undefined,
+    ...toLogin({ ...address, tls }),
   };
 }
 

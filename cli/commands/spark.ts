@@ -22,7 +22,7 @@ import {
 import { resolveSettings } from '../spark/defaults.ts';
 import { findSparkHome } from '../spark/installation.ts';
 import { ensureJar } from '../spark/jar.ts';
-import { readExternalAddress } from './admin/whoami.ts';
+import { readExternalAddress } from './admin/login-variables.ts';
 
 /** As on Kubernetes. A driver's shutdown hooks stop its context and complete its event log. */
 const DRIVER_GRACE_SECONDS = 30;

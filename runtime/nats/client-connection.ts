@@ -23,7 +23,7 @@ import { readRandomBytes } from '../basics/entropy.ts';
 import { silentLog } from '../basics/silent-log.ts';
 import { version } from '../process/version.ts';
 import type { NatsAddress } from './login/address.ts';
-import { formatConnectFailure } from './nats.ts';
+import { formatConnectFailure, isUntrustedCertificate } from './nats.ts';
 import { type SharingOptions, shareConnection } from './shared-connection.ts';
 import { type ConnectedUser, connectUser, readRequestedOwner } from './user-connection.ts';
 
@@ -92,6 +92,8 @@ export class NoConnectionError extends Error {
 /** The reader may be a colleague, who should not start a second cluster. */
 const NO_CLUSTER_HINT =
   'if it is stopped, its operator can start it with "mesozoo up"; to reach another, use --nats URL';
+const UNTRUSTED_HINT =
+  'a rotation replaces the CA and all passwords, also when a server leaves; an operator can print the current login with "mesozoo user login USER"';
 const CONNECT_TIMEOUT_MS = 2_000;
 const RETRY_DELAY_MS = 200;
 const RETRY_TIMEOUT_MS = 10_000;
@@ -136,7 +138,7 @@ export async function connectCluster(
         throw new NoConnectionError(cause.message, { cause });
       if (cause instanceof MesozooError && cause.code === 'UNAVAILABLE')
         throw new NoConnectionError(
-          `No cluster answers at ${url}${formatConnectFailure(cause.cause)}: ${NO_CLUSTER_HINT}.`,
+          `No cluster answers at ${url}${formatConnectFailure(cause.cause)}: ${isUntrustedCertificate(cause.cause) ? UNTRUSTED_HINT : NO_CLUSTER_HINT}.`,
           { cause },
         );
       throw cause;

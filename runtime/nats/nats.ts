@@ -111,7 +111,9 @@ export async function connectWithRetries(
         timeout: Math.min(DIAL_TIMEOUT_MS, options.firstConnectTimeoutMs ?? DIAL_TIMEOUT_MS),
         onData,
         onSocketError: (error) => {
-          socketError = error;
+          // Of several servers, one may be down or gone for good. Its error must not hide that we do
+          // not trust the others.
+          if (!isUntrustedCertificate(socketError)) socketError = error;
         },
         reconnect: true,
         maxReconnectAttempts: -1,
@@ -151,6 +153,12 @@ export async function connectWithRetries(
   }
 }
 
+/** Whether a connection has failed because no CA that we know has signed the server's certificate. */
+export function isUntrustedCertificate(cause: unknown): boolean {
+  const { code = '' } = (cause ?? {}) as { code?: string };
+  return /UNABLE_TO_|SELF_SIGNED|CERT_SIGNATURE_FAILURE/.test(code);
+}
+
 /** Explains why no server answers, as a suffix of that statement. A refused dial needs none. */
 export function formatConnectFailure(cause: unknown): string {
   if (!(cause instanceof Error)) return '';
@@ -164,7 +172,7 @@ export function formatConnectFailure(cause: unknown): string {
     return ' with TLS first (the server has no handshake_first)';
   if (/ALERT_.*(CERTIFICATE|UNKNOWN_CA)/.test(code))
     return ' without a client certificate that it trusts (set MESOZOO_CERT and MESOZOO_KEY, or --tls-cert and --tls-key in a context)';
-  if (/UNABLE_TO_|SELF_SIGNED/.test(code))
+  if (isUntrustedCertificate(cause))
     return ` with a trusted certificate (${code}: set MESOZOO_CA, or --tls-ca in a context)`;
   return ` (${chainedError?.message ?? message})`;
 }

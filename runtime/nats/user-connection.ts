@@ -231,6 +231,6 @@ function addHint(cause: MesozooError, credentials: Credentials | undefined, owne
   const hint =
     credentials === undefined
       ? 'run "mesozoo whoami --env" on the cluster\'s first host to print your credentials, for commands and the tasks that they submit; on your own NATS, run the command in the directory of "mesozoo up", or use --context NAME'
-      : 'the user was removed or the password has changed; an operator can show it with "mesozoo user password"';
+      : 'the user was removed or the password has changed; an operator can show it with "mesozoo user password USER", or the whole login with "mesozoo user login USER"';
   return new MesozooError('AUTH_FAILED', `${cause.message}: ${hint}`, { cause });
 }

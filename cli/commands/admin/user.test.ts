@@ -1,5 +1,5 @@
 /** Requests and output of `mesozoo user`, `grant`, `revoke` and `audit`. */
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 
 const cells = (stdout: string) => stdout.split('\n').map((line) => line.split(/ {2,}/).join('|'));
@@ -79,4 +79,44 @@ test('user nats-config lists the system logins and every user, with per-user sub
   expect(logins.map(([, user]) => user)).toEqual(['coord', 'master', 'agent', 'client', 'ada']);
   expect(logins[4]![2]).toBe('"u_ada"');
   expect(stdout).toContain('"mz.as.ada.task.*"');
+});
+
+describe('user login', () => {
+  const authority = '-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n';
+  function createCluster(url?: string, next?: object) {
+    const cluster = new FakeCluster();
+    cluster.replies['user.password'] = ({ name }) => ({ name, password: 'u_1', next });
+    cluster.replies['host.list'] = () => ({ hosts: [], outside: url && { url, authority } });
+    return cluster;
+  }
+
+  test('prints all servers, the CA and the password', async () => {
+    const cluster = createCluster('tls://a:4223,tls://[fd00::2]:4223');
+    const nats = 'tls://ci:u_1@a:4223,tls://ci:u_1@[fd00::2]:4223';
+    expect((await cluster.run('user', 'login', 'ci')).stdout).toBe(
+      `export MESOZOO_NATS='${nats}'\nexport MESOZOO_CA='MIIB'\n`,
+    );
+    const { stdout } = await cluster.run('user', 'login', 'ci', '--json');
+    expect(JSON.parse(stdout)).toEqual({ MESOZOO_NATS: nats, MESOZOO_CA: 'MIIB' });
+  });
+
+  test('prints the login that outlasts a prepared rotation', async () => {
+    const cluster = createCluster('tls://a:4223', { user: '3f~ci', password: 'u_2' });
+    expect((await cluster.run('user', 'login', 'ci')).stdout).toContain('//3f~ci:u_2@a:4223');
+  });
+
+  test("prints the address that it was given for the user's own NATS", async () => {
+    const { stdout } = await createCluster().run('user', 'login', 'ci', '--nats', 'nats://a:4222');
+    expect(stdout).toBe("export MESOZOO_NATS='nats://ci:u_1@a:4222'\n");
+  });
+
+  test.each([undefined, 'tls://127.0.0.1:4223,tls://[::1]:4323'])(
+    'prints no login that no other machine could use (%s)',
+    async (url) => {
+      expect(await createCluster(url).run('user', 'login', 'ci')).toMatchObject({
+        stdout: '',
+        stderr: expect.stringMatching(/only on loopback.*mesozoo host invite/),
+      });
+    },
+  );
 });

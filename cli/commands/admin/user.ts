@@ -1,4 +1,5 @@
-/** `mesozoo user add|rm|ls|password|nats-config`: manages the users of the cluster. */
+/** `mesozoo user add|rm|ls|password|login|nats-config`: manages the users of the cluster. */
+import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { isVouched, toLoginName } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -9,6 +10,7 @@ import { formatStandaloneNatsConfig, type NatsLogin } from '#protocol/nats/nats-
 import { userPermissions } from '#protocol/nats/permissions.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { readAllPages } from '#runtime/nats/pages.ts';
+import { isLoopback } from '#supervisor/hosts/model/ports.ts';
 import { collectList } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -18,6 +20,11 @@ import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 import { formatGrants } from './grant.ts';
+import {
+  type ExternalAddress,
+  printLoginVariables,
+  readExternalAddress,
+} from './login-variables.ts';
 
 export function addUser(program: Command, deps: CommandDeps): void {
   const user = program
@@ -32,11 +39,13 @@ Examples:
   mesozoo user add ada --group lab
   mesozoo user ls
   mesozoo user password ada --renew
+  mesozoo user login ci
   mesozoo user rm ada`,
     );
   addAdd(user, deps);
   addList(user, deps);
   addPassword(user, deps);
+  addLogin(user, deps);
   addRemove(user, deps);
   addNatsConfig(user, deps);
 }
@@ -124,14 +133,7 @@ function addPassword(user: Command, deps: CommandDeps): void {
       name: string | undefined,
       { renew, next }: { renew?: boolean; next?: boolean },
     ) => {
-      // An agent-only host has vouched for this login, which may not ask for passwords. NATS would
-      // refuse the request too, but without saying where to run the command.
-      if (isVouched(context.connection.login))
-        throw new MesozooError(
-          'NOT_ALLOWED',
-          'an agent-only host gets no passwords: run this command on a host with a coord or master',
-        );
-      const reply = await context.connection.call('user.password', { name, renew });
+      const reply = await fetchPassword(context.connection, { name, renew });
       if (renew) await waitUntilNatsAccepts(context, command, reply.name, reply.password);
       if (next && reply.next === undefined)
         throw new MesozooError(
@@ -148,6 +150,62 @@ function addPassword(user: Command, deps: CommandDeps): void {
       return exitCodes.ok;
     },
   );
+}
+
+function addLogin(user: Command, deps: CommandDeps): void {
+  const command = user
+    .command('login')
+    .description("print a user's whole login for another machine, such as a CI pipeline")
+    .argument('<user>', 'yourself, or for operators any user')
+    .addHelpText(
+      'after',
+      `
+The output sets the addresses of all servers, their CA, and the user's name and password. Keep it secret. It is valid
+until the password is renewed or the cluster's secrets are rotated.
+
+Examples:
+  mesozoo user login ci > login.sh
+  eval "$(ssh head mesozoo user login ci)"`,
+    );
+  setAction(deps, command, async (context, name: string) => {
+    const { password, next } = await fetchPassword(context.connection, { name });
+    const address = await findAddressForOtherMachines(context, command);
+    // While a rotation is prepared, `next` is valid both before and after it.
+    printLoginVariables(context, address, next ?? { user: toLoginName(name), password });
+    return exitCodes.ok;
+  });
+}
+
+/** Throws BAD_REQUEST if only loopback addresses are known. */
+async function findAddressForOtherMachines(
+  context: Context,
+  command: Command,
+): Promise<ExternalAddress> {
+  const outside = await readExternalAddress(context.connection);
+  // On the user's own NATS servers, the only address that we know is the one that we have used.
+  const { url, tls } = (await resolveClusterOptions(command, context.env)).address;
+  const found = outside ?? { url, authority: tls?.ca ? readFileSync(tls.ca, 'utf8') : tls?.caPem };
+  const hosts = found.url.split(',').map((one) => one.replace(/^\w+:\/\/|[[\]]|:\d+$/g, ''));
+  if (!hosts.every(isLoopback)) return found;
+  throw new MesozooError(
+    'BAD_REQUEST',
+    `no other machine can log in, because the cluster listens only on loopback (${found.url}). It opens a port when a second host joins: see "mesozoo host invite". Until then, run commands on this host, for example through ssh. If you run your own NATS servers, give their public address with --nats`,
+  );
+}
+
+/** Rejects with NOT_ALLOWED or NO_USER. */
+async function fetchPassword(
+  { login, call }: Connection,
+  request: { name: string | undefined; renew?: boolean | undefined },
+) {
+  // An agent-only host has vouched for this login, which may not ask for passwords. NATS would
+  // refuse the request too, but without saying where to run the command.
+  if (isVouched(login))
+    throw new MesozooError(
+      'NOT_ALLOWED',
+      'an agent-only host gets no passwords: run this command on a host with a coord or master',
+    );
+  return call('user.password', request);
 }
 
 function addRemove(user: Command, deps: CommandDeps): void {

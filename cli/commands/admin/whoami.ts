@@ -9,7 +9,6 @@ import { getInboxPrefix } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { addCredentials } from '#runtime/nats/login/servers.ts';
-import { encodeCaData } from '#runtime/net/tls/ca-data.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { resolveClusterOptions } from '../../core/options.ts';
@@ -17,6 +16,7 @@ import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatPairs } from '../../format/table.ts';
 import { formatGrants } from './grant.ts';
+import { printLoginVariables, readExternalAddress } from './login-variables.ts';
 
 interface WhoamiOptions {
   readonly credentials?: boolean;
@@ -72,7 +72,7 @@ function printCredentials(context: Context, url: string): void {
   const login = requireLogin(context.connection, url);
   const details = {
     ...login,
-    url: withLogin(url, login),
+    url: addCredentials(url, { kind: 'user', ...login }),
     inboxPrefix: getInboxPrefix(owner, isVouched(login)),
     ca: membership?.ca,
   };
@@ -98,28 +98,7 @@ async function printVariables(context: Context, url: string): Promise<void> {
     context.report(
       `No other host has joined, so the address is the one that this command used: ${url}`,
     );
-  const variables = {
-    MESOZOO_NATS: withLogin(outside?.url ?? url, login),
-    ...(outside && { MESOZOO_CA: encodeCaData(outside.authority) }),
-  };
-  const words = Object.entries(variables).map(
-    ([name, value]) => `${name}='${value.replaceAll("'", '%27')}'`,
-  );
-  if (context.json) context.printJson(variables);
-  else context.print(`export ${words.join(' ')}\n`);
-}
-
-/** Returns the address and CA certificate for other hosts, or undefined if none has joined. */
-export async function readExternalAddress({ call }: Connection) {
-  try {
-    const options = { retryTimeoutMs: 2_000 };
-    return (await call('host.list', {}, options)).outside;
-  } catch (error) {
-    // No supervisor serves this request when the cluster runs in containers or on an external NATS
-    // server.
-    if (error instanceof MesozooError && error.definite) return undefined;
-    throw error;
-  }
+  printLoginVariables(context, outside ?? { url }, login);
 }
 
 function requireLogin({ login }: Connection, url: string): Login {
@@ -128,8 +107,4 @@ function requireLogin({ login }: Connection, url: string): Login {
     'NO_USER',
     `this command connected to ${url} without a password, so other clients need no credentials either, or those that "mesozoo context show" names`,
   );
-}
-
-function withLogin(url: string, login: Login): string {
-  return addCredentials(url, { kind: 'user', ...login });
 }

@@ -31,7 +31,7 @@ if (isLong)
     const invitation = await head.run('mesozoo invite --json --address 127.0.0.1 2>/dev/null');
     await worker.run(`mesozoo join ${JSON.parse(invitation).token} --name worker --no-link`);
     const variables = await head.run('mesozoo whoami --env 2>/dev/null');
-    expect(variables).toMatch(/tls:.*MESOZOO_CA/);
+    expect(variables).toMatch(/tls:.*MESOZOO_CA/s);
     const script = `${variables}\n${findBlock('npm start')}`;
     const adapter = new Program(['sh', '-ec', script], { ...worker.env, HOME: worker.directory });
     await adapter.waitUntil((output) => output.includes('Serving'));
