@@ -93,7 +93,10 @@ export const volumeRequests = requestSchemas(volumeEndpoints);
 export type VolumeReplies = EndpointReplies<typeof volumeEndpoints>;
 
 export interface VolumeView {
-  /** Never reused. The volume's directory is `volumes/<id>` in the agent's data directory. */
+  /**
+   * Never reused, and a move gives the volume a new one. The volume's directory is `volumes/<id>` in
+   * the agent's data directory.
+   */
   readonly id: string;
   /** For a framework's volume, `disk.persistence.id`. */
   readonly name: string;
@@ -114,4 +117,29 @@ export interface VolumeView {
    * waits for `volume.accept`.
    */
   readonly state: 'free' | 'used' | 'away' | 'lost';
+  /** The move that is under way, or that has ended in the last hour. */
+  readonly move?: VolumeMoveView;
+}
+
+/** The states of a move that is under way, in their order. From `starting` on, the target's copy counts. */
+export const activeMoveStates = ['preparing', 'stopping', 'copying', 'starting'] as const;
+/** `refused`: the move has ended before it stopped anything. */
+export const finalMoveStates = ['succeeded', 'refused', 'failed', 'cancelled'] as const;
+export type MoveState = (typeof activeMoveStates | typeof finalMoveStates)[number];
+
+export interface VolumeMoveView {
+  /** The same for all volumes that move together. */
+  readonly id: string;
+  readonly state: MoveState;
+  readonly fromAgentId: string;
+  readonly toAgentId: string;
+  /** The wall time at which the move has entered its state. */
+  readonly sinceMs: number;
+  /** Both count all volumes of the move, and are absent until the target has reported them. */
+  readonly copiedBytes?: number | undefined;
+  readonly totalBytes?: number | undefined;
+  /** What the move waits for, or why it has ended without success. */
+  readonly message?: string | undefined;
+  /** Set if the move has made no progress for five minutes. */
+  readonly isStuck?: boolean | undefined;
 }

@@ -1,9 +1,15 @@
 /** Describes how full a volume is, in the same words for the overview and for a service's status. */
 
+import { getAgentName } from '../agents/agent-ids.ts';
 import { LOCAL_USER } from '../auth/owners.ts';
 import { formatMebibytes } from '../core/format.ts';
 import type { Problem } from './problems.ts';
-import type { VolumeView } from './volume-api.ts';
+import {
+  activeMoveStates,
+  type MoveState,
+  type VolumeMoveView,
+  type VolumeView,
+} from './volume-api.ts';
 
 /** The `sizeMiB` of a volume without a limit, which allocates none of its agent's disk. */
 export const UNLIMITED_SIZE = 0;
@@ -25,6 +31,19 @@ export function formatVolumeName({ name, owner }: Pick<VolumeView, 'name' | 'own
 
 export function formatVolumeSize(sizeMiB: number): string {
   return sizeMiB === UNLIMITED_SIZE ? 'unlimited' : formatMebibytes(sizeMiB);
+}
+
+export function isMoveActive(move: { readonly state: MoveState } | undefined): boolean {
+  return activeMoveStates.some((state) => state === move?.state);
+}
+
+/** Returns, for example, `to n2: copying, 1.5 GiB of 4 GiB`. */
+export function formatMove(move: VolumeMoveView): string {
+  const { state, toAgentId, copiedBytes = 0, totalBytes, message } = move;
+  const format = (bytes: number) => formatMebibytes(Math.ceil(bytes / 1024 ** 2));
+  const hasProgress = state === 'copying' && totalBytes !== undefined;
+  const progress = hasProgress ? `, ${format(copiedBytes)} of ${format(totalBytes)}` : '';
+  return `to ${getAgentName(toAgentId)}: ${state}${progress}${message ? `; ${message}` : ''}`;
 }
 
 /** Returns no problem unless the volume is nearly full. */
