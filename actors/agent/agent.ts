@@ -36,6 +36,7 @@ import { processExecutor } from './executors/process.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { withAccount } from './launch/account.ts';
 import { withAttemptVariables } from './launch/attempt-variables.ts';
+import { withIngressProgram } from './launch/ingress-program.ts';
 import { AgentPresence } from './master/presence.ts';
 import { Refusal } from './master/refusal.ts';
 import { Registration } from './master/registration.ts';
@@ -110,7 +111,12 @@ export class AgentActor implements Actor {
     const seal = new Seal(options.digest);
     const executors: Executors = {
       process: processExecutor(processes, options, seal, options.account?.name, (spec, id) =>
-        withAttemptVariables(spec, this.attempts.get(id), options, clock.wallMs()),
+        withAttemptVariables(
+          withIngressProgram(spec, options),
+          this.attempts.get(id),
+          options,
+          clock.wallMs(),
+        ),
       ),
       noop: noopExecutor,
     };

@@ -54,6 +54,7 @@ import {
 import { openHttpTls, readOwnExpiries } from '#runtime/net/http/tls-identity.ts';
 import { findLocalIp, isLocalIp } from '#runtime/net/local-address.ts';
 import { collectProcessMetrics } from '#runtime/process/process-info.ts';
+import { getProgramArgs } from '#runtime/process/programs.ts';
 import { runProcess } from '#runtime/process/run.ts';
 import { version } from '#runtime/process/version.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
@@ -282,6 +283,7 @@ void runProcess({
           ip,
           bindAddress,
           proxyHost,
+          ingressArgv: [process.execPath, ...getProgramArgs('ingress'), proxyHost],
           ...(config.name !== undefined && { name: config.name }),
           ...(joinedHost !== undefined && { joinedHost }),
           account: { name: getCurrentAccount(), uid: process.getuid!() },

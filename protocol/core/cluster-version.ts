@@ -25,6 +25,7 @@ interface Gate {
  */
 const features = {
   compactedHistory: { since: '1.4', name: 'compaction of the history' },
+  ingress: { since: '1.4', name: 'HTTPS for domains' },
   userExpiry: { since: '1.4', name: "the expiry of removed users' records" },
 } as const satisfies Record<string, Gate>;
 export type Feature = keyof typeof features;

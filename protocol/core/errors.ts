@@ -204,6 +204,7 @@ export const errorCatalogue = {
     meaning: 'the version or deployment does not exist, or is no longer retained',
   },
   PORT_IN_USE: { definite: true, meaning: 'another service has this port, or tasks may get it' },
+  DOMAIN_IN_USE: { definite: true, meaning: 'another service has this domain' },
   NO_SCHEDULE: { definite: true, meaning: 'the schedule does not exist' },
   SCHEDULE_EXISTS: {
     definite: true,

@@ -271,6 +271,14 @@ export const limits = {
   proxyConnections: 20_000,
   /** The deployments of a service, and the versions of a configuration key, that are retained. */
   revisionsKept: 20,
+  /** The domains of all services. One configuration value routes them, and one read returns their state. */
+  domains: 200,
+  /** Bounds the size of a version's record. */
+  domainsPerPort: 32,
+  /** Each ingress host orders its own certificates, and Let's Encrypt issues 5 equal ones in a week. */
+  ingressHosts: 5,
+  /** The text of an error in the report of an ingress host. */
+  ingressDetailLength: 300,
   /** The leader holds all configuration keys in memory, and one reply lists them. */
   configKeys: 1000,
   /** The retained values of all keys, as JSON. The leader and every coord hold them in memory. */

@@ -12,6 +12,7 @@ import {
   SERVICE_PORTS_MAX,
   type ServicePort,
 } from './ports.ts';
+import { domainNames } from './spec/domains.ts';
 import {
   findNetworkErrors,
   joinsNetworks,
@@ -32,7 +33,12 @@ const namedPort = z.strictObject({
   protocol: z
     .enum(proxyProtocols)
     .optional()
-    .describe('Default: `http` if the readiness check is plain HTTP on this port, otherwise `tcp`'),
+    .describe(
+      'Default: `http` with `domains` or if the readiness check is plain HTTP on this port, otherwise `tcp`',
+    ),
+  domains: domainNames.describe(
+    'The ingress serves the port over HTTPS under these names; needs `listen`',
+  ),
   containerPort: portNumber
     .optional()
     .describe('With `image`: the fixed port inside the container, on a bridge network'),
@@ -95,8 +101,11 @@ export const networkFields = {
     .enum(proxyProtocols)
     .optional()
     .describe(
-      'Whether the proxy balances connections or requests; default: `http` if the readiness check is plain HTTP on $PORT0, otherwise `tcp`',
+      'Whether the proxy balances connections or requests; default: `http` with `domains` or if the readiness check is plain HTTP on $PORT0, otherwise `tcp`',
     ),
+  domains: domainNames.describe(
+    'The ingress serves $PORT0 over HTTPS under these names; needs `listen`',
+  ),
   ports: z
     .array(namedPort)
     .min(1)
@@ -143,13 +152,13 @@ export function getDefaultRule(service: string): string {
 
 /** Applies the default of each port's protocol. */
 export function toPortSettings(spec: NetworkSpec, { http }: Probe = {}): PortSettings {
-  const getDefault = (index: number) =>
-    http?.port === `PORT${index}` && http.scheme !== 'https' ? 'http' : 'tcp';
-  const ports = spec.ports?.map(({ name, listen, protocol }, index): ServicePort => {
-    return { name, index, listen, protocol: protocol ?? getDefault(index) };
+  const getDefault = (index: number, domains: unknown) =>
+    domains || (http?.port === `PORT${index}` && http.scheme !== 'https') ? 'http' : 'tcp';
+  const ports = spec.ports?.map(({ name, listen, protocol, domains }, index): ServicePort => {
+    return { name, index, listen, protocol: protocol ?? getDefault(index, domains), domains };
   });
-  const { listen, protocol = getDefault(0) } = ports?.[0] ?? spec;
-  return { listen, protocol, ports };
+  const { listen, protocol = getDefault(0, spec.domains) } = ports?.[0] ?? spec;
+  return { listen, protocol, ports, domains: spec.domains };
 }
 
 /** Returns the index of the first port that receives requests, if one does. */
@@ -164,7 +173,7 @@ export function* findPortConflicts(
 ) {
   const { ports = [], image, container } = spec;
   const at = (message: string, ...path: (string | number)[]) => ({ path, message });
-  for (const field of ['listen', 'protocol'] as const)
+  for (const field of ['listen', 'protocol', 'domains'] as const)
     if (ports.length > 0 && spec[field] !== undefined)
       yield at('each of the named ports has its own: move it into an entry of ports', field);
   const checkName = (name: string | number | undefined, ...path: string[]) =>
@@ -175,6 +184,7 @@ export function* findPortConflicts(
   for (const field of ['healthCheck', 'readinessCheck'] as const)
     for (const kind of portKinds) yield* checkName(spec[field]?.[kind]?.port, field, kind, 'port');
   yield* findNetworkErrors(spec);
+  yield* findDomainErrors(spec);
   const isMapped = ports.some(({ containerPort }) => containerPort !== undefined);
   for (const [index, port] of ports.entries()) {
     for (const field of ['name', 'listen'] as const)
@@ -190,4 +200,18 @@ export function* findPortConflicts(
     else if (container?.network === 'host' || container?.network === 'none')
       yield at(`the network ${container.network} has no ports to map: use bridge`, ...path);
   }
+}
+
+function* findDomainErrors(spec: NetworkSpec) {
+  const seen = new Set<string>();
+  for (const [index, { listen, protocol, domains = [] }] of (spec.ports ?? [spec]).entries())
+    for (const domain of domains) {
+      const path = spec.ports ? ['ports', index, 'domains'] : ['domains'];
+      if (listen === undefined)
+        yield { path, message: 'the ingress forwards to the proxy: give the port a listen' };
+      if (protocol === 'tcp')
+        yield { path, message: 'the ingress forwards HTTP requests: use protocol: http' };
+      if (seen.has(domain)) yield { path, message: `${domain} is listed twice: remove one` };
+      seen.add(domain);
+    }
 }

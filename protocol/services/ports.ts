@@ -15,10 +15,12 @@ export interface ServicePort {
   /** The port on which the proxies forward to it. */
   readonly listen?: number;
   readonly protocol: (typeof proxyProtocols)[number];
+  /** The names for which the ingress forwards to `listen`. */
+  readonly domains?: readonly string[];
 }
 
-export interface PortSettings extends Pick<ServicePort, 'listen' | 'protocol'> {
-  /** The named ports. `listen` and `protocol` beside them are those of the first. */
+export interface PortSettings extends Pick<ServicePort, 'listen' | 'protocol' | 'domains'> {
+  /** The named ports. `listen` and `protocol` beside them are those of the first, and `domains` is absent. */
   readonly ports?: readonly ServicePort[];
 }
 
@@ -27,14 +29,26 @@ export function listServicePorts({
   ports,
   listen,
   protocol,
+  domains,
 }: PortSettings): readonly ServicePort[] {
-  return ports ?? [{ index: 0, listen, protocol }];
+  return ports ?? [{ index: 0, listen, protocol, domains }];
 }
 
 /** Returns the ports that have a `listen`. */
 export function listProxiedPorts(settings: PortSettings): (ServicePort & { listen: number })[] {
   return listServicePorts(settings).flatMap(({ listen, ...port }) =>
     listen === undefined ? [] : { ...port, listen },
+  );
+}
+
+/** Returns each domain with its `listen`, and with its path in the service's file. */
+export function listDomains(settings: PortSettings) {
+  return listProxiedPorts(settings).flatMap(({ name, index, listen, domains = [] }) =>
+    domains.map((domain) => ({
+      domain,
+      listen,
+      field: name ? `ports.${index}.domains` : 'domains',
+    })),
   );
 }
 

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { defineEndpoint, replyType } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
 import { idempotencyKey } from './config-api.ts';
+import { type IngressView, ingressChange } from './ingress.ts';
 import { instanceCount, serviceSpec } from './service-spec.ts';
 import type {
   DeploymentView,
@@ -162,6 +163,22 @@ export const serviceEndpoints = {
     permission: 'object',
     audit: (request) => ({ target: request.name }),
     webUi: false,
+  }),
+  'service.ingress': defineEndpoint({
+    ...read,
+    description: 'Lists the ingress hosts, and each domain with its certificate on each of them.',
+    request: z.strictObject({}),
+    reply: replyType<IngressView>(),
+  }),
+  'service.setIngress': defineEndpoint({
+    description:
+      'Deploys the service `mesozoo-ingress`, which runs Caddy. An absent field keeps its value, and null restores its default.',
+    request: ingressChange,
+    reply: replyType<ServiceChangeReply>(),
+    permission: 'operator',
+    audit: ({ hosts }) => ({ target: hosts?.join(',') ?? 'settings' }),
+    webUi: false,
+    maxBytes: limits.submissionBytes,
   }),
   'service.stop': defineEndpoint({
     ...change,

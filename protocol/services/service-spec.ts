@@ -267,7 +267,7 @@ export interface ServiceSettings
 /** Splits off the task that each instance runs. The task gets its health check at its launch. */
 export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: ServiceSettings } {
   const { application, beforeDeploy, interpolate, files, healthCheck, ...own } = spec;
-  const { listen, protocol, ports, ...rest } = { ...own, ...requestPorts(spec) };
+  const { listen, protocol, domains, ports, ...rest } = { ...own, ...requestPorts(spec) };
   const { count, traefik, config, volumes, update, shutdown, singleton, ...others } = rest;
   const { restart, maxRestarts, imageHealthCheck, runAs, networks, hostPorts, ...task } = others;
   const readinessCheck = resolveCheckPort(spec, spec.readinessCheck ?? buildDefaultReadiness(spec));

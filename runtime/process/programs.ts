@@ -11,6 +11,7 @@ export const programSources = {
   'history-writer': 'runtime/storage/history/writer.ts',
   fetcher: 'runtime/agent/fetcher/worker-main.ts',
   'file-reader': 'runtime/agent/file-readers/reader-main.ts',
+  ingress: 'runtime/ingress/main.ts',
   proxy: 'runtime/proxy/main.ts',
 } as const;
 

@@ -9,6 +9,7 @@ const SERVICE_LAYERS = [
   'services-framework.ts',
   'api',
   'admission',
+  'ingress',
   'status',
   'rollout',
   'instances',

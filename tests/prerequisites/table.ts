@@ -222,6 +222,15 @@ const table = {
     explainMissing: () => explainMissingProgram('apptainer'),
     download: ['Apptainer from conda-forge', () => ensureCondaProgram('apptainer')],
   },
+  'Caddy and Pebble': {
+    suites: ['tests/hosts/lab/ingress.', 'tests/hosts/lab/production/'],
+    unpacked: {
+      caddy: join(UNPACKED_ROOT, 'usr/bin/caddy'),
+      pebble: join(UNPACKED_ROOT, 'usr/bin/pebble'),
+    },
+    explainMissing: () => explainMissingProgram('caddy'),
+    download: ['Caddy from conda-forge', () => ensureCondaProgram('caddy')],
+  },
   'shifted clocks': {
     suites: ['tests/hosts/lab/time-lapse/'],
     packages: { ...compiler, openssl: 'openssl' },

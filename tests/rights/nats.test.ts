@@ -103,6 +103,8 @@ const rows: readonly Row[] = [
     request({ name: 'low', count: 0, listen: 80, resources: { ports: 1 } }),
   ],
   ['service.list', 'everybody', {}],
+  ['service.ingress', 'everybody', {}],
+  ['service.setIngress', 'operators', { hosts: ['none'] }],
   ['service.status', 'everybody', { name: 'web' }],
   ['service.history', 'everybody', { name: 'web' }],
   ['service.plan', 'ownerOrOperator', service],

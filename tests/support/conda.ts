@@ -8,6 +8,7 @@ import { which } from '#supervisor/core/programs.ts';
 const CACHE = join(import.meta.dirname, '../../node_modules/.cache/conda');
 const versions = {
   apptainer: '1.4.5',
+  caddy: '2.11.2',
   nomad: '1.11.3',
   podman: '5.8.2',
   traefik: '3.7.1',

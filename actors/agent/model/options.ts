@@ -24,6 +24,8 @@ export interface AgentOptions {
   readonly ip?: string;
   /** The address on which the host's service proxy listens. Defaults to 127.0.0.1. */
   readonly proxyHost?: string;
+  /** The command that runs runtime/ingress/main.ts on this host. */
+  readonly ingressArgv?: readonly string[];
   /** Where Docker binds the ports of services: `ip`, or behind NAT the host's own address. */
   readonly bindAddress?: string;
   /** Where containers with a network of their own reach a proxy that is otherwise on loopback. */

@@ -18,10 +18,13 @@ import type { WeightedSteps } from '../../core/commit-slicer.ts';
 import type { Holder } from '../../shared/auth/shared-limit.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../shared/scheduler/handlers.ts';
+import { listDomainShareProblems } from './admission/domains.ts';
 import { listShareProblems } from './admission/shares.ts';
 import { createConfigHandlers } from './api/config-handlers.ts';
 import { createServiceHandlers } from './api/service-handlers.ts';
 import { ServiceRegistry } from './discovery/registry.ts';
+import { IngressController } from './ingress/controller.ts';
+import { listIngressProblems } from './ingress/views.ts';
 import { markForShutdown } from './instances/agent-shutdown.ts';
 import { InstancePreemption } from './instances/preemption.ts';
 import type { ServiceDeps } from './model/contract.ts';
@@ -59,6 +62,7 @@ export class ServicesFramework implements ServiceListener {
   private readonly inTransition = new Set<Service>();
   private commandOwnersCache: Map<string, Service> | undefined;
   private readonly preemption: InstancePreemption;
+  private readonly ingress: IngressController;
   private isStarted = false;
   /** As of the last turn. */
   private seen = { isSettled: false, agentsVersion: 0 };
@@ -73,13 +77,21 @@ export class ServicesFramework implements ServiceListener {
     this.reconciler = new Reconciler(this.deps, this.registry);
     this.preemption = new InstancePreemption(this.deps);
     const { deployments } = this.reconciler;
-    const handlerDeps = { ...this.deps, registry: this.registry, deployments };
+    this.ingress = new IngressController(this.deps, this.registry);
+    const handlerDeps = {
+      ...this.deps,
+      registry: this.registry,
+      deployments,
+      ingress: this.ingress,
+    };
     this.handlers = { ...createServiceHandlers(handlerDeps), ...createConfigHandlers(handlerDeps) };
     deps.serviceHost.catalog.listener = this;
   }
 
   *listProblems(getHolder: (owner: string) => Holder): Generator<Problem> {
     yield* listShareProblems(this.store, getHolder);
+    yield* listDomainShareProblems(this.store, getHolder);
+    yield* listIngressProblems(this.ingress.getState());
     const remedy = 'an operator can delete the znode that is in its way, with "mesozoo zk"';
     for (const message of this.registry.listConfigErrors())
       yield { code: 'CONFIG_UNPUBLISHED', severity: 'warning', object: 'config', message, remedy };
@@ -146,6 +158,7 @@ export class ServicesFramework implements ServiceListener {
         yield 0;
       }
     if (!this.isStarted) this.start();
+    this.ingress.update();
   }
 
   onTaskChanged(taskId: string): void {

@@ -88,6 +88,8 @@ export class FakeAgent {
   readonly directories = new Map<string, string>();
   /** If set, the agent neither receives nor sends messages. */
   silent = false;
+  /** The file `report` of every attempt. */
+  report = 'hi\n';
   /** Called for each launched attempt. */
   onLaunch: (message: MasterMessages['launch']) => void = () => undefined;
 
@@ -247,16 +249,20 @@ export class FakeAgent {
       case 'acknowledge':
         this.acknowledged(message.attemptId, message.number);
         return;
-      case 'readOutput':
+      case 'readOutput': {
+        const content = new TextEncoder().encode(
+          message.stream === 'report' ? this.report : 'hi\n',
+        );
         this.send({
           type: 'outputRead',
           requestId: message.requestId,
           found: this.started.includes(findAttempt(message.attemptId, this.started)),
-          data: new TextEncoder().encode('hi\n').subarray(message.offset),
+          data: content.subarray(message.offset),
           offset: message.offset,
-          size: 3,
+          size: content.length,
         });
         return;
+      }
       case 'follow':
         this.send({
           type: 'following',

@@ -25,6 +25,7 @@ import {
   type Selection,
   stopServices,
 } from '../../services/selection.ts';
+import { addIngress } from './ingress.ts';
 import { addSubcommand, detachOption, parseNonNegative } from './subcommand.ts';
 
 const serviceArgument = ['<service>', 'service name'] as const;
@@ -63,6 +64,7 @@ Examples:
   addQueries(service, deps);
   addDeployments(service, deps);
   addShutdowns(service, deps);
+  addIngress(service, deps);
 
   const run = addSubcommand(
     service,

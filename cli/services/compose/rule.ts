@@ -12,6 +12,7 @@ type Definitions<Fields> = Readonly<Record<string, Readonly<Fields> | undefined>
 /** The output of `docker compose config`, which has checked its types and references. */
 export interface Project {
   readonly name: string;
+  readonly 'x-domains'?: unknown;
   readonly services: Readonly<Record<string, ComposeService>>;
   readonly networks?: Definitions<{ name?: string; internal?: boolean }>;
   readonly volumes?: Definitions<{ name?: string; external?: boolean }>;

@@ -41,6 +41,21 @@ function read(...args: Parameters<typeof translate>) {
   return open(...args).readServices({});
 }
 
+test('x-domains gives domains to a published port', () => {
+  const ports = ['8000', '9000'].map((published) => ({ target: 80, published }));
+  const listed = (key: string, domain = 'shop.example.org') => ({
+    'x-domains': { [key]: [domain] },
+  });
+  const [web] = read({ ports }, listed('web:9000'));
+  expect(web!.ports!.map(({ domains }) => domains)).toEqual([undefined, ['shop.example.org']]);
+  expect(read({ ports: ports.slice(1) }, listed('web'))[0]!.ports![0]!.domains).toHaveLength(1);
+  const refuse = (topLevel: object) => translate({ ports }, topLevel).issues[0]!.message;
+  expect(refuse(listed('web'))).toContain('name one, as in "web:8000"');
+  expect(refuse(listed('My_db'))).toContain('needs a published TCP port');
+  expect(refuse(listed('api'))).toContain('not among the services');
+  expect(refuse(listed('web:8000', '*.example.org'))).toContain('without a wildcard');
+});
+
 test.each<[object, object]>([
   [
     {},

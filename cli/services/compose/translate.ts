@@ -11,6 +11,7 @@ import { serviceFields } from '#protocol/services/service-file.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
 import { NoteSummary, summarizeNames } from '../file/notes.ts';
 import { containerRules } from './container-rules.ts';
+import { addDomains, DOMAINS_KEY } from './domains.ts';
 import { dropIgnoredKeys } from './ignored-keys.ts';
 import { buildDefaults, lifecycleRules } from './lifecycle-rules.ts';
 import { networkRules } from './network-rules.ts';
@@ -110,6 +111,7 @@ export function translateProject(written: Project, local: LocalFacts): Translati
       });
     services.set(ownName, translateService({ project, name: key, local, note }, findings));
   }
+  findings.issues.push(...addDomains(project[DOMAINS_KEY], services));
   findings.notes.push(
     ...summary.list().map((one) => `${one.note}: ${one.names}`),
     ...addRestartPolicies(project, services),

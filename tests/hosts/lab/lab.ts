@@ -1,6 +1,6 @@
 /** Hosts with shared accounts and homes, made of namespaces. See README.md. */
 import type { ChildProcess } from 'node:child_process';
-import { mkdtempSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { packCheckout } from '#tests/operations/upgrade/release.ts';
@@ -33,7 +33,7 @@ export class Lab implements Site {
   private readonly prefix: string;
   /** Precedes `up` and `join`, whose unit keeps the variables. */
   private readonly exportScript: string;
-  private readonly addresses = new Map<string, string>();
+  private readonly addresses = new Map<string, readonly string[]>();
   private addressCount = 0;
   /** Has the switch, and removes the lab's cgroups and files, also if this process is killed. */
   private holder: ChildProcess | undefined;
@@ -89,13 +89,21 @@ export class Lab implements Site {
   assignAddress(name: string): string {
     this.addressCount += 1;
     const address = `10.19.0.${this.addressCount}`;
-    this.addresses.set(name, address);
-    // The file is overwritten in place and never shrinks, so no lookup finds it empty.
-    const lines = [...this.addresses].map(([host, at]) => `${at} ${host}\n`);
-    writeFileSync(join(this.directory, 'names'), `127.0.0.1 localhost\n${lines.join('')}`, {
-      flag: 'r+',
-    });
+    this.pointName(name, [{ address }]);
     return address;
+  }
+
+  /** From now on, `name` resolves to the present addresses of these hosts, on every host. */
+  pointName(name: string, hosts: readonly Pick<LabHost, 'address'>[]): void {
+    this.addresses.set(
+      name,
+      hosts.map(({ address }) => address),
+    );
+    const lines = [...this.addresses].flatMap(([host, all]) => all.map((at) => `${at} ${host}\n`));
+    const path = join(this.directory, 'names');
+    // The file is overwritten in place and never shrinks, so no lookup finds it empty.
+    const text = `127.0.0.1 localhost\n${lines.join('')}`.padEnd(statSync(path).size, '\n');
+    writeFileSync(path, text, { flag: 'r+' });
   }
 
   /** Copies each host's logs, as far as it has any, to a subdirectory of `directory`. */

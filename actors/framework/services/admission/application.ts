@@ -4,6 +4,7 @@ import type { Caller } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { addResources, NOTHING } from '#protocol/resources/resources.ts';
 import { collectDependencies, sortByDependencies } from '#protocol/services/dependency-order.ts';
+import { listDomains } from '#protocol/services/ports.ts';
 import { type ServiceSpec, splitSpec } from '#protocol/services/service-spec.ts';
 import type { ServicePlan } from '#protocol/services/service-views.ts';
 import type { TaskTemplate } from '../model/contract.ts';
@@ -13,6 +14,7 @@ import { checkUnlistedWriters } from '../needs/membership.ts';
 import { RESOURCE_NAMES, ROUNDING } from '../placement/group-room.ts';
 import type { Deps } from '../store/deps.ts';
 import { collectErrors, listObstacles, readSpec } from './checks.ts';
+import { checkDomains } from './domains.ts';
 import { listHostPorts, usesPort } from './host-ports.ts';
 import { checkShares } from './shares.ts';
 import { checkVolumesTogether } from './volume-checks.ts';
@@ -129,8 +131,13 @@ export class Application {
           `${port.field}: the service ${holder.name} has port ${port.port} too: choose another port`,
         );
     }
-    if (earlier.length > 0)
-      yield* collectErrors([() => checkShares(this.deps, owner, [...earlier, spec])]);
+    if (earlier.length === 0) return;
+    const specs = [...earlier, spec];
+    const settings = specs.map(({ name }) => this.lookUp(name)!);
+    yield* collectErrors([
+      () => checkShares(this.deps, owner, specs),
+      () => listDomains(settings.at(-1)!).length > 0 && checkDomains(this.deps, owner, settings),
+    ]);
   }
 }
 

@@ -1,9 +1,11 @@
 /** The checks that a request to change a service must pass before anything is changed. */
 
 import { type Caller, requireManagePermission } from '#actors/shared/auth/caller.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { requireWithinLongest } from '#protocol/cluster/role-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { INGRESS_SERVICE } from '#protocol/services/ingress.ts';
 import { PRIVILEGED_PORT_MAX } from '#protocol/services/ports.ts';
 import {
   findOverlaps,
@@ -37,6 +39,7 @@ import {
 } from '../placement/rules.ts';
 import type { Deps } from '../store/deps.ts';
 import { checkReplacements, type ProposedVersion } from './capacity.ts';
+import { checkDomains } from './domains.ts';
 import { listHostPorts, type UsedPort, usesPort } from './host-ports.ts';
 import { checkRelations } from './relations.ts';
 import { authorizeRoute } from './routes.ts';
@@ -68,6 +71,11 @@ export function requireOwner({ name, owner }: Service, caller: Caller, remedy: s
 
 /** Authorizes a spec, and returns its definition, still without a payload. Throws NOT_ALLOWED or BAD_REQUEST. */
 export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
+  if (spec.name === INGRESS_SERVICE && caller.name !== LOCAL_USER)
+    throw new MesozooError(
+      'NOT_ALLOWED',
+      `name: ${INGRESS_SERVICE} is the service of "mesozoo service ingress": choose another name`,
+    );
   const service = deps.store.services.get(spec.name);
   // Volumes are scoped by owner, so the services of an application must have the same one.
   const owned = service ?? listMembers(deps.store, spec.application)[0];
@@ -147,6 +155,7 @@ export function listObstacles(
     () => checkEngine(deps, definition, owner),
     () => checkConfigSize(deps, definition),
     ...listHostPorts(definition.settings).map((port) => () => checkPort(deps, name, port)),
+    () => checkDomains(deps, owner, [definition.settings]),
     () => count === PER_AGENT && checkAgents(deps, definition),
     () => checkCount(definition, count),
     () => deps.checkVolumes(listVolumesIn(definition.settings, 'external'), owner),

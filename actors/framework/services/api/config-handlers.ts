@@ -65,7 +65,6 @@ function setValue(
   if (current?.value === value && ifVersion === undefined) return toReply(deps, current, false);
   for (const version of listConsumers(deps, key).flatMap(listLiveVersions))
     checkConfigSize(deps, version, { key, value });
-  const pinned = store.listVersions().flatMap(({ pins }) => pins.map(({ sequence }) => sequence));
   const added = store.config.add(
     {
       key,
@@ -76,7 +75,7 @@ function setValue(
       atMs: ports.clock.wallMs(),
       idempotencyKey,
     },
-    new Set(pinned),
+    store.listPinned(),
     toHolder(caller).allowance,
   );
   deps.afterCommit(() => registry.publishConfig(key, value));

@@ -6,6 +6,7 @@ import type {
   EndpointsIn,
   RequestContext,
 } from '#actors/shared/scheduler/handlers.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MasterRequest } from '#protocol/nats/endpoints.ts';
 import { formatParts } from '#protocol/services/interpolation/syntax.ts';
@@ -33,6 +34,9 @@ import {
   listResized,
 } from '../admission/volume-checks.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
+import type { IngressController } from '../ingress/controller.ts';
+import { buildIngressSpec } from '../ingress/spec.ts';
+import { toIngressView } from '../ingress/views.ts';
 import { serviceChart } from '../model/charts.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { isSameDefinition } from '../model/definitions.ts';
@@ -60,6 +64,7 @@ import type { Deps } from '../store/deps.ts';
 export interface HandlerDeps extends Deps {
   readonly registry: ServiceRegistry;
   readonly deployments: DeploymentController;
+  readonly ingress: IngressController;
 }
 
 /** The output of these instances must fit into one reply. */
@@ -68,12 +73,14 @@ const LOGGED_INSTANCES_MAX = 32;
 export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<EndpointsIn<'service'>> {
   const { store } = deps;
   return {
-    'service.apply': {
-      handle(spec, { caller, respond, refuse }) {
-        const { task, owner, definition, count } = readSpec(deps, spec, caller);
-        requireDeployable(deps, definition, owner, count);
-        const next = (template: TaskTemplate) => respond(apply(deps, spec, template, caller));
-        deps.tasks.seal({ request: task, owner }, next, refuse);
+    'service.apply': { handle: (spec, context) => sealAndApply(deps, spec, context) },
+    'service.ingress': (_, caller) => toIngressView(deps.ingress.getState(), caller),
+    'service.setIngress': {
+      handle(change, { respond, refuse }) {
+        const spec = buildIngressSpec(deps, change);
+        deps.ingress.publishRoutes();
+        // Whichever operator asks, Caddy runs under the cluster's own account.
+        sealAndApply(deps, spec, { caller: deps.getCaller(LOCAL_USER), respond, refuse });
       },
     },
     'service.plan': (spec, caller) => planService(deps, spec, caller),
@@ -129,6 +136,21 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
     'service.stop': ({ name }, caller) => stop(deps, name, 'STOP_REQUESTED', caller),
     'service.remove': ({ name }, caller) => stop(deps, name, 'REMOVE_REQUESTED', caller),
   };
+}
+
+function sealAndApply(
+  deps: HandlerDeps,
+  spec: ServiceSpec,
+  {
+    caller,
+    respond,
+    refuse,
+  }: Pick<RequestContext<ServiceChangeReply>, 'caller' | 'respond' | 'refuse'>,
+): void {
+  const { task, owner, definition, count } = readSpec(deps, spec, caller);
+  requireDeployable(deps, definition, owner, count);
+  const next = (template: TaskTemplate) => respond(apply(deps, spec, template, caller));
+  deps.tasks.seal({ request: task, owner }, next, refuse);
 }
 
 /** Repeats all checks, because other requests may have run while the secrets were being stored. */

@@ -164,10 +164,10 @@ function lacksDependency(store: ServiceStore, service: Service): boolean {
   });
 }
 
-/** Whether another service has taken a port of the previous version, which then cannot return. */
+/** Whether another service has taken a port or a domain of the previous version, which then cannot return. */
 function hasLostPort(store: ServiceStore, service: Service, previous: Version): boolean {
   const listPorts = ({ settings }: Version) =>
-    listProxiedPorts(settings).map(({ listen }) => listen);
+    listProxiedPorts(settings).flatMap(({ listen, domains = [] }) => [listen, ...domains]);
   const others = [...store.services.values()].filter((one) => one !== service);
   const taken = others.flatMap(listLiveVersions).flatMap(listPorts);
   return listPorts(previous).some((port) => taken.includes(port));

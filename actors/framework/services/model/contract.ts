@@ -58,6 +58,8 @@ export interface InstanceTasks {
   explain(taskId: string): string | undefined;
   /** Returns why a quota would keep such a task waiting, if one would. */
   explainQuota(request: TaskRequest, owner: string): string | undefined;
+  /** Calls `done` with the first 64 KiB of the file `report` in the sandbox, or with an empty text. */
+  readReport(taskId: string, done: (text: string) => void): void;
   /** Calls `done` with the end of the stream, or with an empty text if it cannot be read. */
   readTail(taskId: string, stream: 'stdout' | 'stderr', done: (text: string) => void): void;
 }

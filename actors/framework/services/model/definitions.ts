@@ -5,6 +5,7 @@ import type { Seal } from '#actors/shared/auth/seal.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { isMap } from '#protocol/core/checks.ts';
 import { toWrittenReadiness } from '#protocol/services/auto-values.ts';
+import { INGRESS_SERVICE } from '#protocol/services/ingress.ts';
 import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import type { FieldChange } from '#protocol/services/service-views.ts';
 import { getReadinessCheck } from '#protocol/services/spec/image-health-check.ts';
@@ -40,8 +41,11 @@ export function digestPrivateFields(
 export function hashTask(definition: Definition): string {
   const { request, digests, pins, restartedBy } = definition;
   const { healthCheck, config, volumes, ports, interpolation } = toComparableSettings(definition);
+  // The constraints of the ingress list its hosts. Adding one must not restart Caddy on the others.
+  const constraints = request.name === INGRESS_SERVICE ? [] : request.constraints;
+  const readinessCheck = getReadinessCheck(definition);
   const parts = {
-    request: toComparableRequest({ ...request, readinessCheck: getReadinessCheck(definition) }),
+    request: toComparableRequest({ ...request, constraints, readinessCheck }),
     imageHealthCheck: definition.settings.imageHealthCheck || undefined,
     healthCheck,
     digests,
@@ -68,7 +72,9 @@ export function listVersionsOfTask(service: Service, file: Definition): number[]
 }
 
 export function isSameDefinition(a: Definition, b: Definition): boolean {
-  const [first, second] = [a, b].map(toComparableSettings).map(toCanonicalJson);
+  const [first, second] = [a, b].map((one) =>
+    toCanonicalJson([toComparableSettings(one), one.request.constraints]),
+  );
   return first === second && hashTask(a) === hashTask(b);
 }
 

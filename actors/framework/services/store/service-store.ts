@@ -150,6 +150,11 @@ export class ServiceStore {
     return [...this.services.values()].flatMap(({ volatile }) => [...volatile.versions.values()]);
   }
 
+  /** Returns the sequence numbers of the configuration values that are part of a version. */
+  listPinned(): Set<number> {
+    return new Set(this.listVersions().flatMap(({ pins }) => pins.map(({ sequence }) => sequence)));
+  }
+
   /** The caller must add a deployment at once. */
   addService(fields: Pick<Service, 'name' | 'owner' | 'count'>): Service {
     // Recovery skips a service whose record is unreadable, and leaves its versions and instances in

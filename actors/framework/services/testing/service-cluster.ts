@@ -88,7 +88,8 @@ export class ServiceCluster {
 
   /** Requests to `service.*` name `web` by default. Throws an error of the form `CODE: message`. */
   call<Name extends EndpointName>(name: Name, request: object = {}): MasterReply<Name> {
-    const isNamed = name.startsWith('service.') && name !== 'service.list';
+    const isNamed =
+      name.startsWith('service.') && !/^service\.(list|ingress|setIngress|\w+All)$/.test(name);
     const reply = this.cluster.ask(name, isNamed ? { name: 'web', ...request } : request);
     const error = reply.error as { code: string; message: string } | undefined;
     if (error !== undefined) throw new Error(`${error.code}: ${error.message}`);

@@ -3,6 +3,7 @@
 import type { AttemptRelay } from '#actors/client/system/attempt-relay.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import type { ResourceRequest } from '#protocol/resources/resources.ts';
 import type { InstanceTasks } from '../../services/model/contract.ts';
@@ -51,6 +52,16 @@ export function createInstanceTasks(
     explainQuota(request, owner) {
       const found = deps.launches.dryRun(toResourceRequest({ request, owner }));
       return found.waitingFor === 'quota' ? found.summary : undefined;
+    },
+    readReport(taskId, done) {
+      const attempt = find(taskId)?.attempt;
+      if (attempt === undefined) return done('');
+      deps.launches.relay.readOutput(
+        attempt,
+        { stream: 'report', offset: 0, length: limits.outputChunkBytes },
+        ({ data }) => done(new TextDecoder().decode(data)),
+        () => done(''),
+      );
     },
     readTail: (taskId, stream, done) => readTail(deps.launches.relay, find(taskId), stream, done),
   };

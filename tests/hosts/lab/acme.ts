@@ -1,0 +1,92 @@
+/**
+ * HTTPS in a lab: Caddy for the ingress hosts, and Pebble as the CA. The lab's /etc/hosts is the
+ * DNS of the test's domains, for Pebble, the ingress and curl alike.
+ *
+ *     await installCaddy([head, n1]);
+ *     const pebble = await Pebble.start(lab, await lab.addHost('ca'));
+ *     lab.pointName('shop.example.test', [head, n1]);
+ *     await head.runOk(`mesozoo service ingress head n1 ${pebble.ingressOptions}`);
+ *     await n1.runOk(`curl --cacert ${ISSUING_ROOT} https://shop.example.test`);
+ */
+import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { UNPACKED_ROOT } from '#tests/prerequisites/debian.ts';
+import { ensureCondaProgram } from '#tests/support/conda.ts';
+import type { LabHost } from './host.ts';
+import type { Lab } from './lab.ts';
+
+const DIRECTORY = '/mnt/pebble';
+/** On every host: the root of the certificates that Pebble issues. Each start has a new one. */
+export const ISSUING_ROOT = `${DIRECTORY}/issuing-root.pem`;
+/** On every host: the certificate of Pebble's own server. */
+export const SERVER_ROOT = `${DIRECTORY}/server.pem`;
+
+const getUnpacked = (name: string) => join(UNPACKED_ROOT, 'usr/bin', name);
+
+/** Puts Caddy on the PATH of the hosts: Debian's, which is the oldest that works, or a recent one. */
+export async function installCaddy(
+  hosts: readonly LabHost[],
+  source: 'debian' | 'conda-forge' = 'debian',
+): Promise<void> {
+  const program = source === 'debian' ? getUnpacked('caddy') : await ensureCondaProgram('caddy');
+  for (const host of hosts) {
+    // The ingress may try to run the file at any moment.
+    copyFileSync(program, host.path('/usr/local/bin/caddy.new'));
+    await host.runOk('cd /usr/local/bin; chmod 755 caddy.new; mv caddy.new caddy');
+  }
+}
+
+export class Pebble {
+  /** The URL of the ACME directory. */
+  readonly url: string;
+  private readonly host: LabHost;
+
+  /** Resolves when Pebble answers on `host`. It validates at the first address of a name. */
+  static async start(lab: Lab, host: LabHost, { validitySeconds = 90 * 86_400 } = {}) {
+    const directory = join(lab.outside, 'pebble');
+    mkdirSync(directory);
+    chmodSync(directory, 0o755);
+    copyFileSync(getUnpacked('pebble'), join(directory, 'pebble'));
+    const pebble = {
+      listenAddress: ':14000',
+      managementListenAddress: '127.0.0.1:15000',
+      certificate: SERVER_ROOT,
+      privateKey: 'server.key',
+      httpPort: 80,
+      tlsPort: 443,
+      certificateValidityPeriod: validitySeconds,
+    };
+    writeFileSync(join(directory, 'config.json'), JSON.stringify({ pebble }));
+    await host.runOk(`set -e; cd ${DIRECTORY}
+      openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=pebble \
+        -addext subjectAltName=DNS:${host.name} -keyout server.key -out ${SERVER_ROOT}
+      PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0 \
+        ./pebble -config config.json &>>/var/log/pebble.log &
+      until curl -fsk -o ${ISSUING_ROOT} https://127.0.0.1:15000/roots/0; do
+        kill -0 $! || { cat /var/log/pebble.log; exit 1; }; sleep 0.2
+      done
+      chmod 644 ${ISSUING_ROOT} ${SERVER_ROOT}`);
+    return new Pebble(host);
+  }
+
+  private constructor(host: LabHost) {
+    this.host = host;
+    this.url = `https://${host.name}:14000/dir`;
+  }
+
+  /** The options of `mesozoo service ingress` that select this CA. */
+  get ingressOptions(): string {
+    return `--ca ${this.url} --ca-root ${SERVER_ROOT}`;
+  }
+
+  /** Refuses connections until `resume`. Pebble keeps running, because it stores nothing. */
+  async suspend(): Promise<void> {
+    await this.host.runOk(`nft 'add table inet pebble
+      add chain inet pebble input { type filter hook input priority 0; }
+      add rule inet pebble input tcp dport 14000 reject with tcp reset'`);
+  }
+
+  async resume(): Promise<void> {
+    await this.host.runOk('nft delete table inet pebble');
+  }
+}
