@@ -161,6 +161,10 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
       attempts.hooks.volumes.remove(volumeId, () =>
         send(masterId, { type: 'volumeRemoved', volumeId }),
       ),
+    probeVolume: ({ masterId, requestId, volumeId }) =>
+      attempts.hooks.volumes.probe(volumeId, (hasFiles) =>
+        send(masterId, { type: 'volumeProbed', requestId, hasFiles }),
+      ),
     acknowledge: ({ attemptId, number }) => updates.acknowledge(attemptId, number),
     readOutput: ({ masterId, requestId, attemptId, stream, offset, length }) => {
       const read = output.read(attemptId, stream, offset, length);

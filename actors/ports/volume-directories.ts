@@ -15,6 +15,8 @@ export interface VolumeDirectories {
   ): void;
   /** Measures the bytes used per id, omitting those that cannot be measured. */
   measure(ids: readonly string[], done: (bytes: ReadonlyMap<string, number>) => void): void;
+  /** Reports false also for a directory that is missing or cannot be read. */
+  hasFiles(id: string, done: (hasFiles: boolean) => void): void;
   /** Removing a missing directory succeeds. */
   remove(id: string, done: (failure?: string) => void): void;
 }
@@ -30,6 +32,7 @@ export function wrapVolumeDirectories(
     create: (ids, account, done) =>
       directories.create(ids, account, (failure) => input(() => done(failure))),
     measure: (ids, done) => directories.measure(ids, (bytes) => input(() => done(bytes))),
+    hasFiles: (id, done) => directories.hasFiles(id, (found) => input(() => done(found))),
     remove: (id, done) => directories.remove(id, (failure) => input(() => done(failure))),
   };
 }

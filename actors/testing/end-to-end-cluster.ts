@@ -149,6 +149,7 @@ export class EndToEndCluster {
           clock.soon(done);
         },
         measure: (_, done) => clock.soon(() => done(new Map())),
+        hasFiles: (_, done) => clock.soon(() => done(false)),
         remove: (_, done) => clock.soon(done),
       },
     };

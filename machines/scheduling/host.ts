@@ -11,6 +11,7 @@ export type HostEvent =
   | { readonly type: 'AGENTS_SILENT' }
   | { readonly type: 'AGENTS_DRAINED' }
   | { readonly type: 'LEAVE_REQUESTED' }
+  | { readonly type: 'LEAVE_CANCELLED' }
   | { readonly type: 'REMOVED' };
 
 export const hostMachine = setup({ types: { events: {} as HostEvent } }).createMachine({
@@ -40,8 +41,8 @@ export const hostMachine = setup({ types: { events: {} as HostEvent } }).createM
         REMOVED: 'left',
       },
     },
-    /** The supervisors drain the host's agents, and then remove its coords from the quorum. */
-    leaving: { on: { REMOVED: 'left' } },
+    /** The host works on while it has volumes. Then it is drained, and the supervisors remove it. */
+    leaving: { on: { LEAVE_CANCELLED: 'joined', REMOVED: 'left' } },
     /** The host's key is revoked. To return, it needs a new join token. */
     left: { type: 'final' },
   },

@@ -395,6 +395,7 @@ export const charts: readonly Chart[] = [
       AGENTS_SILENT: 'no agent of the host answers, and the time to register is over',
       AGENTS_DRAINED: 'all agents of the host are drained, gone or down for maintenance',
       LEAVE_REQUESTED: '`mesozoo leave` has marked the host as leaving in the registry',
+      LEAVE_CANCELLED: '`mesozoo leave --cancel` has removed that mark',
       REMOVED: 'the host is no longer in the registry, so its key is revoked',
     },
     inputs: [undefined],

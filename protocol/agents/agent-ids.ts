@@ -39,6 +39,12 @@ export function getAgentName(agentId: string): string {
   return /^(.+)-(?:M[0-9a-f]{8}|[0-9a-f]{16})-S\d{1,4}$/.exec(agentId)?.[1] ?? agentId;
 }
 
+/** The first host names its agents `agent-N`; the others use their host id. */
+export function isAgentOnHost({ id }: { id: string }, isFirst: boolean, agentId: string): boolean {
+  const name = getAgentName(agentId);
+  return isFirst ? /^agent-\d+$/.test(name) : name === id;
+}
+
 /**
  * Returns a placeholder such as `worker-*`, which stands for the agent's successors in a restored
  * cluster. It drops the random suffix of a joined host too, because the host joins again.

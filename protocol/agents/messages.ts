@@ -285,6 +285,7 @@ const masterMessages = {
   fetchImage: { service: longText, requestId: integer(), ...imageRequestFields },
   /** The volume was destroyed. Repeated until the agent replies with `volumeRemoved`. */
   removeVolume: { volumeId },
+  probeVolume: { requestId, volumeId },
   /** This update and all earlier ones are committed. */
   acknowledge: { attemptId, number },
   readOutput: {
@@ -537,6 +538,8 @@ const agentMessages = {
   /** A message from a custom executor to its framework. */
   message: { attemptId, data: messageData },
   volumeRemoved: { volumeId },
+  /** `hasFiles` is false also for a directory that is missing or cannot be read. */
+  volumeProbed: { requestId, hasFiles: flag },
   /**
    * The catalog revision by which the agent's proxy routes, or 0 if it has none of this epoch. Also
    * sent when `report.draining` or `report.errors` changes.

@@ -66,7 +66,9 @@ export const agentEndpoints = {
       thenGone: z
         .boolean()
         .optional()
-        .describe('Mark the agent as gone once it is drained, and start no task there meanwhile'),
+        .describe(
+          "Mark the agent as gone once it is drained and has no user's volume, and start no task there meanwhile",
+        ),
       reason: z
         .string()
         .max(limits.agentReasonCharacters)
@@ -90,7 +92,13 @@ export const agentEndpoints = {
   }),
   'cluster.gone': defineEndpoint({
     description: 'Marks an agent as gone: its tasks are lost, and its id can never register again.',
-    request: z.strictObject({ agentId }),
+    request: z.strictObject({
+      agentId,
+      loseVolumes: z
+        .boolean()
+        .optional()
+        .describe('Give up its volumes; without this, an agent that has any is refused'),
+    }),
     reply: replyType<AgentEntry & AgentLosses>(),
     permission: 'operator',
     audit: auditSettings,

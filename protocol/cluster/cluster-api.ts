@@ -15,6 +15,8 @@ import type { VolumeAlert } from './volume-usage.ts';
 export interface DrainView {
   /** Tasks whose time limit ends before the deadline may still start. */
   readonly acceptsTasks?: true;
+  /** The leave of the agent's host has begun this drain, which ends if the leave is cancelled. */
+  readonly isForLeave?: true;
   readonly sinceMs: number;
   readonly untilMs?: number;
   readonly reason?: string;

@@ -10,6 +10,7 @@ import {
   replyType,
   requestSchemas,
 } from '../core/endpoint.ts';
+import type { VolumeView } from './volume-api.ts';
 
 const nameExpected = 'expected at most 32 lowercase letters, digits and "-", and not agent-NUMBER';
 /** Names such as `agent-1` are reserved for the agents of the first host. */
@@ -91,7 +92,8 @@ export const hostEndpoints = {
     webUi: false,
   }),
   'host.leave': defineEndpoint({
-    description: 'Decommissions a host once its tasks have ended, and revokes its key.',
+    description:
+      'Decommissions a host once it has no volumes and its tasks have ended, and revokes its key.',
     request: z.strictObject({
       name: hostName,
       now: z.boolean().default(false).describe('Kill its tasks instead of waiting for them'),
@@ -99,9 +101,14 @@ export const hostEndpoints = {
         .boolean()
         .default(true)
         .describe("Rotate the cluster's secrets if the host had them"),
+      loseVolumes: z
+        .boolean()
+        .optional()
+        .describe('Give up its volumes instead of waiting until they are moved; implies `now`'),
+      cancel: z.boolean().optional().describe('Keep the host, if its removal has not begun'),
     }),
     /** Decommissioning has started. It is complete when `host.list` no longer shows the host. */
-    reply: replyType<Record<string, never>>(),
+    reply: replyType<HostVolumes>(),
     permission: 'operator',
     audit: auditSettings,
     webUi: false,
@@ -126,6 +133,13 @@ export const hostRequests = requestSchemas(hostEndpoints);
 export type HostReplies = EndpointReplies<typeof hostEndpoints>;
 export type HostRequestName = keyof typeof hostRequests;
 export type HostRequest<Name extends HostRequestName> = z.output<(typeof hostRequests)[Name]>;
+
+/** The volumes of a leaving host that it waits for, or with `loseVolumes` gives up. */
+export interface HostVolumes {
+  readonly volumes?: readonly VolumeView[];
+  /** A host that stays and has a reachable agent, as a suggestion for `volume.move`. */
+  readonly targetHost?: string | undefined;
+}
 
 export interface RotationView {
   readonly phase: 'installing' | 'prepared' | 'switching' | 'retiring' | 'complete';

@@ -15,6 +15,7 @@ export const problemCodes = {
     'The history is incomplete, a record is ignored, a route is missing, or a copy was refused.',
   AGENT_UNREACHABLE: 'A host is down, or an agent is unreachable.',
   AGENT_FAULT: 'A host cannot start some or all tasks.',
+  LEAVE_WAITING: 'A leaving host has volumes that must be moved or given up.',
   TASK_HELD: 'A task was lost too often, and waits for its owner.',
   SERVICE_DEGRADED: 'A service lacks ready instances, is in a crash loop or has failed.',
   DEPLOYMENT_FAILED: "A service's latest deployment has failed in the last hour.",

@@ -36,6 +36,11 @@ export const volumeEndpoints = {
     description: 'Creates a volume: a directory on one agent that outlives its tasks.',
     request: z.strictObject({
       name: volumeName.describe('Unique per owner; repeating the same request changes nothing'),
+      owner: z
+        .string()
+        .max(64)
+        .optional()
+        .describe('Default: the caller. Only operators may name another'),
       sizeMiB: z
         .number()
         .min(0)
@@ -45,7 +50,11 @@ export const volumeEndpoints = {
         .describe(
           "Allocated from the agent's disk; a task that grows the volume beyond it is killed. 0: no limit",
         ),
-      agentId: agentId.optional().describe('Defaults to the agent with the most free disk'),
+      agentId: agentId
+        .optional()
+        .describe(
+          'Default: the agent with the most free disk on which the services that name the volume may run',
+        ),
       application: applicationName
         .optional()
         .describe(
@@ -77,8 +86,16 @@ export const volumeEndpoints = {
   }),
   'volume.accept': defineEndpoint({
     description:
-      'Lets a service continue after the loss of a volume: with the volume that has this name now, or else with an empty one.',
-    request: z.strictObject({ name: nameOrId }),
+      'Lets a service continue after the loss of a volume, with the volume that has this name now.',
+    request: z.strictObject({
+      name: nameOrId,
+      empty: z
+        .boolean()
+        .optional()
+        .describe(
+          'Start without data if the volume is missing or empty; without this, that is refused',
+        ),
+    }),
     ...change,
   }),
   /** The reply is the volume before its removal. */
@@ -101,6 +118,12 @@ export interface VolumeView {
   /** For a framework's volume, `disk.persistence.id`. */
   readonly name: string;
   readonly owner: string;
+  /** Names the volume for its owner and for operators alike. A framework's volume has only its `id`. */
+  readonly qualifiedName?: string;
+  /** The services that mount the volume, if any. Only lists have this field and the next. */
+  readonly services?: readonly string[];
+  /** The volume of a `per-agent` instance. It is removed with its host, and does not delay that. */
+  readonly isPerAgent?: true;
   /** Remains when the application's services are removed. */
   readonly application?: string | undefined;
   /** Set only for a framework's volume. */

@@ -29,6 +29,12 @@ export function formatVolumeName({ name, owner }: Pick<VolumeView, 'name' | 'own
   return owner === LOCAL_USER ? name : `${name}@${owner}`;
 }
 
+/** Returns a phrase such as "the volumes a, b, c and 2 more". */
+export function formatVolumeList(names: readonly string[]): string {
+  const more = names.length > 3 ? ` and ${names.length - 3} more` : '';
+  return `the volume${names.length === 1 ? '' : 's'} ${names.slice(0, 3).join(', ')}${more}`;
+}
+
 export function formatVolumeSize(sizeMiB: number): string {
   return sizeMiB === UNLIMITED_SIZE ? 'unlimited' : formatMebibytes(sizeMiB);
 }

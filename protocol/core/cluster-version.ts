@@ -26,6 +26,7 @@ interface Gate {
 const features = {
   compactedHistory: { since: '1.4', name: 'compaction of the history' },
   ingress: { since: '1.4', name: 'HTTPS for domains' },
+  leaveCancellation: { since: '1.4', name: 'cancelling a leave' },
   userExpiry: { since: '1.4', name: "the expiry of removed users' records" },
 } as const satisfies Record<string, Gate>;
 export type Feature = keyof typeof features;

@@ -260,6 +260,8 @@ export const errorCatalogue = {
     meaning: 'a volume with this name already exists with a different size or agent',
   },
   VOLUME_IN_USE: { definite: true, meaning: 'the volume is needed by a waiting or running task' },
+  VOLUME_EMPTY: { definite: true, meaning: 'the service would start without its data' },
+  AGENT_HAS_VOLUMES: { definite: true, meaning: "the agent's volumes would be lost" },
   NO_SPACE_FOR_VOLUME: { definite: true, meaning: 'no agent has enough free disk for the volume' },
   NO_EXECUTOR: { definite: true, meaning: 'the executor is not running on this agent' },
   NO_AGENT: { definite: true, meaning: 'the agent is unknown' },

@@ -36,6 +36,11 @@ export const namedVolumes = z
   );
 export type NamedVolumes = z.output<typeof namedVolumes>;
 
+/** Returns the name of the variable in which a task finds the volume's directory. */
+export function toVolumeVariable(name: string): string {
+  return `MESOZOO_VOLUME_${name.replace(/[^A-Za-z0-9]/g, '_').toUpperCase()}`;
+}
+
 /** A relative path may be a link, which would be left behind in the outer volume. */
 export function areVolumePathsValid(paths: readonly string[]): boolean {
   const relative = paths.filter((path) => !path.startsWith('/'));

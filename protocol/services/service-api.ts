@@ -180,6 +180,17 @@ export const serviceEndpoints = {
     webUi: false,
     maxBytes: limits.submissionBytes,
   }),
+  'service.fillVolume': defineEndpoint({
+    description:
+      "Submits a task that unpacks a tar archive from its stdin into the replacement of a lost volume, with the account, image and user of the volume's service.",
+    request: z.strictObject({
+      name: z.string().min(1).max(200).describe("The volume's name; NAME@OWNER for another user's"),
+    }),
+    reply: replyType<{ taskId: string }>(),
+    permission: 'object',
+    audit: (request) => ({ target: request.name }),
+    webUi: false,
+  }),
   'service.stop': defineEndpoint({
     ...change,
     description: 'Stops all instances, and keeps the service with its history and its port.',

@@ -31,6 +31,7 @@ export class SimulatedVolumes {
         soon(done);
       },
       measure: (ids, done) => soon(() => done(new Map(ids.map((id) => [id, 0])))),
+      hasFiles: (_, done) => soon(() => done(false)),
       remove: (id, done) => {
         this.present.delete(id);
         soon(done);

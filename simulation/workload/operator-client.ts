@@ -148,7 +148,10 @@ export class OperatorClient implements Actor {
     }
     if (action === 'undrain' || action === 'gone') {
       const agentId = random.pick(drained);
-      this.sendCommand(`agent ${agentId}`, `cluster.${action}`, { agentId });
+      this.sendCommand(`agent ${agentId}`, `cluster.${action}`, {
+        agentId,
+        ...(action === 'gone' && { loseVolumes: true }),
+      });
     }
   }
 

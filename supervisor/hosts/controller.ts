@@ -39,17 +39,26 @@ import {
 } from './model/enrollment.ts';
 import { assertPortsFree, formatNatsUrls } from './model/ports.ts';
 import {
+  cancelLeave,
   getInvitationState,
   type Host,
   listServers,
   markLeaving,
+  requireHostNamed,
   type Server,
   serverSchema,
   updateHost,
+  updateLeave,
 } from './model/registry.ts';
 import { buildAgentHostsSection } from './nats-sections.ts';
 import { readAccountTrust, setAccountTrust } from './registry/account-trust.ts';
-import { advanceDecommission, buildHostView, fetchAgents } from './registry/decommission.ts';
+import {
+  advanceDecommission,
+  buildHostView,
+  describeVolumes,
+  fetchAgents,
+  fetchVolumes,
+} from './registry/decommission.ts';
 import {
   createEmptyRegistry,
   followRegistry,
@@ -170,11 +179,21 @@ export class HostController {
     };
   }
 
-  async leave({ name, now, rotate }: HostRequest<'leave'>): Promise<HostReplies['leave']> {
-    await this.applyRegistry(
-      await this.store.update((registry) => markLeaving(registry, name, now, !rotate)),
+  async leave(request: HostRequest<'leave'>): Promise<HostReplies['leave']> {
+    const { name, now, rotate, loseVolumes: losesVolumes } = request;
+    if (request.cancel) {
+      await this.applyRegistry(await this.store.update((each) => cancelLeave(each, name)));
+      return {};
+    }
+    const before = await this.store.read();
+    const reply = await describeVolumes(
+      this.deps.connection,
+      before,
+      requireHostNamed(before, name),
     );
-    return {};
+    const options = { now, keepsSecrets: !rotate, losesVolumes };
+    await this.applyRegistry(await this.store.update((each) => markLeaving(each, name, options)));
+    return reply;
   }
 
   async trust({ name, trustAccounts }: HostRequest<'trust'>): Promise<HostReplies['trust']> {
@@ -344,26 +363,25 @@ export class HostController {
     );
     if (leaving.length === 0) return undefined;
     const agents = await fetchAgents(connection);
+    const volumes = await fetchVolumes(connection);
     for (const host of leaving) {
-      let blockedReason: string | undefined;
-      const isDecommissioned = await advanceDecommission(connection, host, agents).catch(
+      const step = await advanceDecommission(connection, host, agents, volumes).catch(
         (error: unknown) => {
           if (!(error instanceof MesozooError)) throw error;
-          blockedReason = error.message;
+          return { blockedReason: error.message, isCommitted: undefined };
         },
       );
-      // The host is still draining, or is blocked for the same reason, so there is nothing to
-      // write.
-      if (!isDecommissioned && blockedReason === host.leaving?.blockedReason) continue;
-      await this.applyRegistry(
-        await this.store.update((registry) => {
-          const current = registry.hosts.find(({ id }) => id === host.id)?.leaving;
-          return isDecommissioned
-            ? removeHostAndRotate(registry, host.id, randomUUID())
-            : updateHost(registry, host.id, { leaving: { now: false, ...current, blockedReason } });
-        }),
-      );
-      if (isDecommissioned) reporter.success('left', host.name);
+      if (step === 'removed') {
+        await this.applyRegistry(
+          await this.store.update((each) => removeHostAndRotate(each, host.id, randomUUID())),
+        );
+        reporter.success('left', host.name);
+      } else if (step.isCommitted || step.blockedReason !== host.leaving?.blockedReason) {
+        const change = { blockedReason: step.blockedReason, ...(step.isCommitted && step) };
+        await this.applyRegistry(
+          await this.store.update((each) => updateLeave(each, host.id, change)),
+        );
+      }
     }
     return 'again';
   }

@@ -5,6 +5,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { isAgentOnHost } from '#protocol/agents/agent-ids.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { createConnection } from '#runtime/nats/client-connection.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
@@ -34,7 +35,6 @@ import {
   writeEnrollment,
 } from './model/enrollment.ts';
 import { formatNatsUrls } from './model/ports.ts';
-import { isAgentOnHost } from './model/registry.ts';
 import { chooseRole, getJoinedName, type Role } from './model/role.ts';
 import { getHostKey } from './model/upgrade-record.ts';
 import { registerStandalone, type StandaloneDeps } from './registry/standalone.ts';
@@ -350,12 +350,13 @@ export class LocalHost {
 
   /** A late status cannot undo a departure. */
   private applyMembership(state: HostStatus['state']): void {
-    if (state === 'joined' || state === this.membership || this.hasLeft) return;
+    if (state === this.membership || this.hasLeft) return;
     this.membership = state;
     if (state === 'left') {
       this.reporter.success('left', 'this host has been removed from the cluster');
       this.resolveLeft();
-    } else this.reporter.progress('this host will leave the cluster once its tasks have finished');
+    } else if (state === 'joined') this.reporter.progress('this host stays in the cluster');
+    else this.reporter.progress('this host will leave once it has no volumes and no tasks');
   }
 
   private async configureRoutes(): Promise<void> {

@@ -440,7 +440,13 @@ const table = {
     download: ['Open MPI 5 from conda-forge', () => ensureCondaProgram('mpirun')],
   },
   'npm package': {
-    suites: [...HOST_SUITES, 'tests/client/', 'tests/cluster/join-leave.', 'tests/operations/'],
+    suites: [
+      ...HOST_SUITES,
+      'tests/client/',
+      'tests/cluster/join-leave.',
+      'tests/cluster/leave-volumes.',
+      'tests/operations/',
+    ],
     download: ["mesozoo's own npm package", () => buildArchives(getArchivesDirectory(''))],
   },
   /** Only where user-mode-linux does not run. */

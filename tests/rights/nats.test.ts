@@ -114,6 +114,7 @@ const rows: readonly Row[] = [
     [`service.${name}`, 'ownerOrOperator', { services: [service] }],
   ]),
   ['service.run', 'ownerOrOperator', { name: 'web', argv: ['true'] }],
+  ['service.fillVolume', 'ownerOrOperator', { name: 'data@ada' }],
   ['service.scale', 'owner', { name: 'web', count: 2 }],
   ...['definition', 'logs', 'promote', 'restart', 'rollback', 'stop', 'remove'].map(
     (name): Row => [`service.${name}`, 'owner', { name: 'web' }],
@@ -126,6 +127,7 @@ const rows: readonly Row[] = [
   ['config.rollback', 'ownerOrOperator', { key: 'colour' }],
   ['config.remove', 'ownerOrOperator', { key: 'colour' }],
   ['volume.create', 'submitters', { name: 'data', sizeMiB: 2 }],
+  ['volume.create', 'ownerOrOperator', { name: 'more', sizeMiB: 1, owner: 'ada' }],
   ['volume.list', 'everybody', {}],
   ['volume.grow', 'ownerOrOperator', { name: 'data@ada', sizeMiB: 3 }],
   ['volume.accept', 'ownerOrOperator', { name: 'data@ada' }],

@@ -2,6 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import type { LaunchVolume, Membership } from '#protocol/agents/messages.ts';
+import { toVolumeVariable } from '#protocol/resources/volumes.ts';
 import { type ContainerVolume, getImage } from '#protocol/tasks/spec/container-info.ts';
 import { withVariables } from '../launch/launch-spec.ts';
 import type { AssignedTask, AssignedVolume } from '../model/task.ts';
@@ -37,7 +38,7 @@ export function withVolumes(
   // The remaining `disk` limits the sandbox.
   const resources = info.resources.filter(({ disk }) => !disk);
   const variables = Object.fromEntries(
-    volumes.map(({ name, directory }) => [toVariableName(name), directory]),
+    volumes.map(({ name, directory }) => [toVolumeVariable(name), directory]),
   );
   return { ...task, volumes, info: withVariables({ ...info, container, resources }, variables) };
 }
@@ -59,8 +60,4 @@ function resolveSharedVolume(
     name,
   };
   return { ...volume, path, isReadOnly: mode === 'RO' };
-}
-
-function toVariableName(name: string): string {
-  return `MESOZOO_VOLUME_${name.replace(/[^A-Za-z0-9]/g, '_').toUpperCase()}`;
 }

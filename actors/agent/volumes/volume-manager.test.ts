@@ -15,6 +15,7 @@ function started(failure?: string) {
       list: () => [...bytes.keys()],
       create: (_ids, _account, done) => done(failure),
       measure: (_, done) => done(new Map(bytes)),
+      hasFiles: (id, done) => done(bytes.has(id)),
       remove: (one, done) => done(void bytes.delete(one)),
     },
   };

@@ -54,6 +54,10 @@ export class VolumeManager {
 
   readonly getPath = (id: string): string => this.deps.directories?.getPath(id) ?? '';
 
+  probe(id: string, done: (hasFiles: boolean) => void): void {
+    this.deps.directories?.hasFiles(id, done);
+  }
+
   admitted(attempt: Attempt): void {
     if (attempt.task?.volumes === undefined) return;
     this.users.add(attempt);

@@ -53,6 +53,8 @@ export interface VolumeClaim {
   readonly isActive: boolean;
   /** Whether a version with this volume has been deployed successfully. */
   readonly hasRun: boolean;
+  /** Whether the volume is that of one instance of a `per-agent` service. */
+  readonly isPerAgent: boolean;
 }
 
 export interface VolumeSize {
@@ -194,6 +196,8 @@ export interface ServiceListener extends PlaceListener {
   /** Retires the attempt's instance. Returns false if the attempt is not that of an instance. */
   preempt(attemptId: string, message: string): boolean;
   listClaims(volume: string, owner: string): readonly VolumeClaim[];
+  /** Returns whether the services that name the volume may run on the agent, for each agent. */
+  createVolumeFilter(volume: string, owner: string): (agentId: string) => boolean;
   /** Returns the agents that must return, or be marked as gone, before a service can continue. */
   listAwaitedAgents(): readonly string[];
   /** Returns the names of the services that have an instance on the agent, or wait for it. */

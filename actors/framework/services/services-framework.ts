@@ -40,6 +40,7 @@ import { recordFetchReply } from './needs/image-fetches.ts';
 import { listClaims } from './needs/volumes.ts';
 import { listAwaitedAgents } from './placement/waits.ts';
 import { Reconciler } from './rollout/reconciler.ts';
+import { createVolumeFilter } from './rollout/volume-restore.ts';
 import { buildServiceMetrics } from './status/metrics.ts';
 import { toSummary } from './status/views.ts';
 import type { Deps } from './store/deps.ts';
@@ -180,6 +181,10 @@ export class ServicesFramework implements ServiceListener {
 
   listClaims(volume: string, owner: string): VolumeClaim[] {
     return listClaims(this.store.services.values(), volume, owner);
+  }
+
+  createVolumeFilter(volume: string, owner: string): (agentId: string) => boolean {
+    return createVolumeFilter(this.deps, volume, owner);
   }
 
   listAwaitedAgents(): string[] {

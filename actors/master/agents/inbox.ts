@@ -221,6 +221,7 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
     attached: (message) => relay.onReply(message),
     executed: (message) => relay.onReply(message),
     signalled: (message) => relay.onReply(message),
+    volumeProbed: (message) => relay.onReply(message),
     directoryProbed: (message) => directories.onReply(message),
   };
 }

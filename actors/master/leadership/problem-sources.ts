@@ -48,6 +48,7 @@ export function addKernelSources(
     yield* servers.listProblems(hosts);
     yield* listHostProblems(reports);
     yield* listRemovedAgents(kernel);
+    yield* kernel.agentController.leavingHosts.listProblems();
     yield* kernel.options.describeOtherClusters?.() ?? [];
     yield* listImageProblems(kernel, kernel.frameworks.all());
     yield* listServiceProblems(services, mapHostNames(reports), kernel.clock.wallMs());

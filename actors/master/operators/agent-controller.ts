@@ -8,6 +8,7 @@ import {
   type agentRequests,
   deriveAgentState,
 } from '#protocol/cluster/agent-api.ts';
+import { formatVolumeList } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
@@ -31,6 +32,7 @@ import {
   toDrainView,
 } from '../state/maintenance.ts';
 import type { VolumeManager } from '../volumes/volume-manager.ts';
+import { LeavingHosts } from './leaving-hosts.ts';
 
 export interface AgentControllerDeps {
   readonly slicer: CommitSlicer;
@@ -62,10 +64,12 @@ export interface AgentControllerDeps {
 type Request<Name extends keyof typeof agentRequests> = z.output<(typeof agentRequests)[Name]>;
 
 export class AgentController {
+  readonly leavingHosts: LeavingHosts;
   private readonly deps: AgentControllerDeps;
 
   constructor(deps: AgentControllerDeps) {
     this.deps = deps;
+    this.leavingHosts = new LeavingHosts(deps, this);
     deps.hosts.onDrainInherited = (agent) => this.beginDrain(agent);
   }
 
@@ -73,7 +77,11 @@ export class AgentController {
    * Draining again replaces the deadline and keeps the start time. Throws NO_AGENT, AGENT_GONE or
    * BAD_REQUEST.
    */
-  drain({ agentId: id, withinSeconds, ...drainOptions }: Request<'drain'>): AgentReplies['drain'] {
+  drain({
+    agentId: id,
+    withinSeconds,
+    ...drainOptions
+  }: Request<'drain'> & Pick<DrainRecord, 'isForLeave'>): AgentReplies['drain'] {
     const { maintenance, agents, clock, log } = this.deps;
     const agentId = id as AgentId;
     const { agent, hostname } = this.requireAgent(agentId);
@@ -102,12 +110,13 @@ export class AgentController {
     agents.open(agent);
   }
 
-  /** Also forgets that tasks have failed on the agent's host. Throws NO_AGENT or AGENT_GONE. */
+  /** Also forgets that tasks have failed on the agent's host. Throws NO_AGENT, AGENT_GONE or BAD_REQUEST. */
   undrain({ agentId: id }: Request<'undrain'>): AgentReplies['undrain'] {
     const { maintenance, agents, log } = this.deps;
     const agentId = id as AgentId;
     const { agent, hostname } = this.requireAgent(agentId);
     this.rejectIfGone(agentId);
+    this.leavingHosts.requireStaying(agentId);
     this.deps.suspects.clear(hostname);
     if (maintenance.getDrain(agentId) !== undefined) {
       maintenance.remove(agentId);
@@ -122,18 +131,24 @@ export class AgentController {
 
   /**
    * Marks the agent as gone. Its attempts are lost immediately, and abandoned if it reconnects.
-   * Idempotent. Throws NO_AGENT.
+   * Idempotent. Throws NO_AGENT or AGENT_HAS_VOLUMES.
    */
-  markGone({ agentId: id }: Request<'gone'>): AgentReplies['gone'] {
+  markGone({ agentId: id, loseVolumes }: Request<'gone'>): AgentReplies['gone'] {
     const { maintenance, clock, log, ledger, volumes, catalog } = this.deps;
     const agentId = id as AgentId;
     const { agent, hostname } = this.requireAgent(agentId);
     if (maintenance.isGone(agentId)) return this.describe(agentId, undefined);
+    const atStake = volumes.listAtStake(agentId);
+    if (atStake.length > 0 && !loseVolumes)
+      throw new MesozooError(
+        'AGENT_HAS_VOLUMES',
+        `the agent ${agentId} has ${formatVolumeList(atStake.map(({ name }) => name))}: move each with "mesozoo volume move", or to give up the data, run "mesozoo agent gone ${agentId} --lose-volumes"`,
+      );
     const unusedSinceMs = this.deps.trustedClock.stampMs();
     maintenance.set(agentId, { state: 'gone', hostname, sinceMs: clock.wallMs(), unusedSinceMs });
     log.warn('marking agent as gone', { agentId });
     const services = catalog.listener?.listServicesOn(agentId) ?? [];
-    const lostVolumes = ledger.reservations.volumesOn(agentId).map((volume) => {
+    const lostVolumes = atStake.map((volume) => {
       volumes.markLost(volume, 'agentGone');
       const claims = volumes.listClaims(volume).map(({ service }) => service);
       return { name: parseQualifiedName(volume.name).name, owner: volume.owner, services: claims };
@@ -230,6 +245,7 @@ export class AgentController {
 
   /** Enforces drain deadlines, and marks drained agents as gone where that was requested. */
   tick(): void {
+    this.leavingHosts.tick();
     this.deps.slicer.runIfIdle(this, this.enforceDrains());
   }
 
@@ -239,7 +255,8 @@ export class AgentController {
     for (const [agentId, record] of maintenance.all()) {
       if (record.state !== 'draining') continue;
       const agent = agents.get(agentId);
-      if (record.thenGone && !agent?.attempts.size) this.markGone({ agentId });
+      if (record.thenGone && !agent?.attempts.size && !this.deps.volumes.hasUserVolumes(agentId))
+        this.markGone({ agentId, loseVolumes: true });
       else if (agent !== undefined) this.enforceDrainDeadline(agent, nowMs);
       // The slicer already counts each kill as a waiting effect, so this step adds no weight.
       yield 0;

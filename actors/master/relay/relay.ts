@@ -31,7 +31,13 @@ export interface RelayDeps {
   readonly afterCommit: (effect: () => void) => void;
 }
 type Refuse = (error: MesozooError) => void;
-type AgentReply = AgentMessages['outputRead' | 'following' | 'attached' | 'signalled' | 'executed'];
+type AgentReply = AgentMessages[
+  | 'outputRead'
+  | 'following'
+  | 'attached'
+  | 'signalled'
+  | 'executed'
+  | 'volumeProbed'];
 
 interface RelayedRequest {
   /** Refuses the request instead of sending it. */
@@ -149,6 +155,25 @@ export class AgentRelay implements AttemptRelay {
       extraTimeoutMs: buffered?.timeoutMs,
     });
   };
+
+  /** Asks whether the volume's directory has any entry. An agent of release 1.3 does not reply. */
+  probeVolume(
+    agentId: AgentId,
+    volumeId: string,
+    respond: (hasFiles: boolean) => void,
+    refuse: Refuse,
+  ): void {
+    this.start(
+      { agentId, attemptId: '' },
+      {
+        error: undefined,
+        send: (_, { requestId }) =>
+          this.deps.messenger.send(agentId, { type: 'probeVolume', requestId, volumeId }),
+        onReply: (message) => respond(message.type === 'volumeProbed' && message.hasFiles),
+        refuse,
+      },
+    );
+  }
 
   onReply(message: AgentReply): void {
     const pending = this.pending.get(message.requestId);

@@ -71,6 +71,47 @@ test('a silent host is down with its last resources, also for the next leader', 
   expect(lab.listAgents()[1]).not.toHaveProperty('downSinceMs');
 });
 
+test('a leaving host is drained once it has no volumes, and until its leave is cancelled', () => {
+  const { cluster, master, setRegistry, listAgents, listConditions, readState } = createLab();
+  const agentId = GPU_AGENT;
+  cluster.ask('volume.create', { name: 'data', sizeMiB: 0, agentId });
+  setRegistry({ hosts: [head, { ...gpu, leaving: {} }] });
+  cluster.failOver(master);
+  cluster.run(5_000);
+  expect(listAgents()[1]!.state).toBe('active');
+  expect(readState().problems).toMatchObject([{ code: 'LEAVE_WAITING', object: 'host/gpu' }]);
+
+  cluster.ask('volume.remove', { name: 'data' });
+  cluster.run(1_000);
+  expect(listAgents().map(({ state }) => state)).toEqual(['active', 'drained']);
+  expect(cluster.refusal('cluster.undrain', { agentId }).message).toContain('leave gpu --cancel');
+
+  setRegistry({ hosts: [head, gpu] });
+  expect([listAgents()[1]!.state, listConditions()]).toEqual(['active', ['up', 'up']]);
+});
+
+test("a leave starts no more tasks in an operator's drain, which outlasts a cancellation", () => {
+  const { cluster, setRegistry, listAgents } = createLab();
+  cluster.ask('cluster.drain', { agentId: GPU_AGENT, withinSeconds: 3600 });
+  setRegistry({ hosts: [head, { ...gpu, leaving: {} }] });
+  setRegistry({ hosts: [head, gpu] });
+  expect(listAgents()[1]).toMatchObject({
+    state: 'drained',
+    drain: { untilMs: expect.any(Number) },
+  });
+});
+
+test('a drain that ends by marking the agent as gone waits for its volumes', () => {
+  const { cluster, listAgents } = createLab();
+  cluster.ask('volume.create', { name: 'data', sizeMiB: 0, agentId: GPU_AGENT });
+  cluster.ask('cluster.drain', { agentId: GPU_AGENT, thenGone: true });
+  cluster.run(5_000);
+  expect(listAgents()[1]!.state).toBe('drained');
+  cluster.ask('volume.remove', { name: 'data' });
+  cluster.run(1_000);
+  expect(listAgents()[1]!.state).toBe('gone');
+});
+
 test('a new leader writes no unchanged record, and gives hosts time to register', () => {
   const { cluster, master, agent, listConditions, listProblems } = createLab();
   agent.silent = true;

@@ -113,12 +113,18 @@ export class HostList {
         this.store(name, { ...record, downSinceMs: this.deps.clock.wallMs() });
     for (const host of this.hosts.values()) {
       const condition = this.assessHost(host.member);
+      if (condition !== 'leaving' && getCondition(host) === 'leaving')
+        host.lifecycle.send({ type: 'LEAVE_CANCELLED' });
       if (condition !== getCondition(host)) host.lifecycle.trySend({ type: events[condition] });
     }
   }
 
   has(name: string): boolean {
     return this.hostNames.has(name);
+  }
+
+  listLeaving(): Member[] {
+    return Array.from(this.hosts.values(), ({ member }) => member).filter((one) => one.isLeaving);
   }
 
   findName(id: string): string | undefined {

@@ -30,9 +30,11 @@ const record = z.discriminatedUnion('state', [
      * drain that has no deadline, or an immediate one.
      */
     backfills: z.boolean().optional(),
-    /** The agent is marked as gone as soon as it has no attempts left. */
+    /** The agent is marked as gone as soon as it has no attempts and no user's volumes left. */
     thenGone: z.boolean().optional(),
     reason: z.string().optional(),
+    /** The leave of the agent's host has begun the drain, and no operator has replaced it since. */
+    isForLeave: z.boolean().optional(),
   }),
   z.object({
     state: z.literal('gone'),
@@ -60,6 +62,7 @@ export function toDrainView(drain: DrainRecord, nowMs: number): DrainView {
     sinceMs,
     ...(untilMs !== undefined && { untilMs }),
     ...(reason && { reason }),
+    ...(drain.isForLeave && { isForLeave: true }),
     ...(acceptsTasks(drain, nowMs) && { acceptsTasks: true }),
   };
 }

@@ -239,6 +239,11 @@ export class FakeAgent {
       case 'message':
         this.send({ type: 'message', attemptId: message.attemptId, data: message.data });
         return;
+      case 'probeVolume': {
+        const hasFiles = Boolean(this.volumeUsageMiB?.[message.volumeId]);
+        this.send({ type: 'volumeProbed', requestId: message.requestId, hasFiles });
+        return;
+      }
       case 'removeVolume':
         this.removedVolumes.push(message.volumeId);
         this.send({ type: 'volumeRemoved', volumeId: message.volumeId });

@@ -2,18 +2,21 @@
 
 import type { z } from 'zod';
 import { parseQualifiedName, qualifyName, toStoredName } from '#protocol/auth/owned-names.ts';
+import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
 import type { VolumeReplies, VolumeView, volumeRequests } from '#protocol/cluster/volume-api.ts';
-import { formatVolumeName, UNLIMITED_SIZE, warnIfFilling } from '#protocol/cluster/volume-usage.ts';
+import { UNLIMITED_SIZE, warnIfFilling } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { BundledFramework } from '../../client/system/bundled-framework.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import { requireManagePermission, requirePermission } from '../../shared/auth/caller.ts';
-import { type Holder, toHolder } from '../../shared/auth/shared-limit.ts';
+import type { Holder } from '../../shared/auth/shared-limit.ts';
+import type { RequestContext } from '../../shared/scheduler/handlers.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
+import type { AgentRelay } from '../relay/relay.ts';
 import type { Ledger, ResourcePool } from '../scheduling/ledger/ledger.ts';
 import {
   type LostVolume,
@@ -21,6 +24,7 @@ import {
   type Volume,
 } from '../scheduling/ledger/reservations.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
+import { describeLoss, refuseEmpty } from './lost-volumes.ts';
 import type { VolumeManager } from './volume-manager.ts';
 
 export interface VolumeControllerDeps {
@@ -28,7 +32,8 @@ export interface VolumeControllerDeps {
   readonly agents: AgentRegistry;
   readonly offers: OfferManager;
   readonly volumes: VolumeManager;
-  readonly users: Pick<UserStore, 'maySubmitSomewhere'>;
+  readonly users: Pick<UserStore, 'maySubmitSomewhere' | 'has' | 'getHolder' | 'isEmpty'>;
+  readonly relay: Pick<AgentRelay, 'probeVolume'>;
 }
 
 interface Growth {
@@ -45,12 +50,15 @@ export class VolumeController {
     this.deps = deps;
   }
 
-  /** Throws VOLUME_EXISTS, NO_AGENT, NO_SPACE_FOR_VOLUME, NOT_ALLOWED. */
+  /** Throws VOLUME_EXISTS, NO_AGENT, NO_SPACE_FOR_VOLUME, NOT_ALLOWED, NO_USER. */
   create(request: Request<'create'>, caller: Caller): VolumeView {
-    const { name, sizeMiB, agentId: requested } = request;
+    const { name, sizeMiB, agentId: requested, owner = caller.name } = request;
     const { ledger, offers, volumes, users } = this.deps;
     if (!users.maySubmitSomewhere(caller.name)) requirePermission(caller, 'submit');
-    const storedName = qualifyName(name, caller.name);
+    if (owner !== caller.name) requirePermission(caller, 'operate');
+    if (owner !== caller.name && owner !== LOCAL_USER && !users.has(owner))
+      throw new MesozooError('NO_USER', `there is no user ${owner}: see "mesozoo user ls"`);
+    const storedName = qualifyName(name, owner);
     const before = ledger.reservations.getNamedVolume(storedName);
     if (before !== undefined) {
       const hasApplication = before.application === (request.application ?? before.application);
@@ -65,17 +73,26 @@ export class VolumeController {
         `there is a volume "${name}" already, of ${before.sizeMiB} MiB on ${before.agentId}: take another name, or use "mesozoo volume grow"`,
       );
     }
-    const { agentId, free } = this.chooseAgent(sizeMiB, requested, toHolder(caller));
+    // A service that creates its own volume names the agent. So may a person who knows better.
+    const isSuitable = requested
+      ? undefined
+      : volumes.services?.listener?.createVolumeFilter(name, owner);
+    const { agentId, free } = this.chooseAgent(
+      sizeMiB,
+      requested,
+      users.getHolder(owner),
+      isSuitable,
+    );
     // `chooseAgent` has counted offered disk as free, so the volume may need some of that.
     if (free.disk < sizeMiB) offers.rescindOfAgent(agentId);
     // The replacement of a lost volume belongs to the same application.
     const claim = volumes
-      .listClaims({ name: storedName, owner: caller.name, role: DEFAULT_ROLE })
+      .listClaims({ name: storedName, owner, role: DEFAULT_ROLE })
       .find(({ scope }) => scope !== 'external');
     const application =
       request.application ?? (ledger.reservations.getLostVolume(storedName) ?? claim)?.application;
     const reservation = toNamedReservation(storedName, sizeMiB);
-    return this.toView(volumes.create(agentId, reservation, caller.name, application));
+    return this.toView(volumes.create(agentId, reservation, owner, application));
   }
 
   list({ after = '', limit }: Request<'list'>): VolumeReplies['list'] {
@@ -110,27 +127,8 @@ export class VolumeController {
 
   /** Says how the volume was lost, and what its owner can do. */
   explainLoss(lost: LostVolume): Problem {
-    const { cause, agentId, id, sizeMiB } = lost;
-    const view = this.toView(lost, new Map());
-    const name = formatVolumeName(view);
-    const how = {
-      agentGone: `its agent ${agentId} is gone`,
-      directoryMissing: `its directory volumes/${id} is missing on ${agentId}`,
-      removed: 'it was removed',
-    }[cause];
     const exists = this.deps.ledger.reservations.getNamedVolume(lost.name) !== undefined;
-    const size = sizeMiB === UNLIMITED_SIZE ? 'unlimited' : `${sizeMiB}M`;
-    const create = exists
-      ? ''
-      : `create it ("mesozoo volume create ${view.name} --size ${size}") and `;
-    return {
-      code: 'VOLUME_LOST',
-      severity: 'warning',
-      object: `volume/${name}`,
-      owner: view.owner,
-      message: `the volume ${name} is lost, because ${how}`,
-      remedy: `to restore it, ${create}fill it with a task; then, or to start without the data, run "mesozoo volume accept ${name}"`,
-    };
+    return describeLoss(lost, this.toView(lost, new Map()), exists);
   }
 
   /** Throws NO_VOLUME, NOT_ALLOWED, or as `checkGrowth` does. */
@@ -190,25 +188,62 @@ export class VolumeController {
     }
   }
 
-  /** Changes nothing if the volume is not lost. Throws NO_VOLUME, NO_AGENT, NOT_ALLOWED. */
-  accept({ name }: Request<'accept'>, caller: Caller): VolumeView {
+  /**
+   * Changes nothing if the volume is not lost. Fails with NO_VOLUME, NO_AGENT, NOT_ALLOWED,
+   * VOLUME_IN_USE or VOLUME_EMPTY.
+   */
+  accept(
+    request: Request<'accept'>,
+    { caller, respond, refuse }: RequestContext<VolumeView>,
+  ): void {
+    const { ledger, relay } = this.deps;
+    const { volume, current } = this.checkAcceptance(request, caller);
+    const view = this.toView(current ?? volume);
+    if (request.empty || ledger.reservations.getLostVolume(volume.name) === undefined) {
+      ledger.reservations.removeLostVolume(volume.name);
+      respond(view);
+      return;
+    }
+    if (current === undefined) throw refuseEmpty(view, 'does not exist');
+    // Only the directory tells: a task may have run there and failed, and the usage is seconds old.
+    const onProbed = (hasFiles: boolean) => {
+      // The volume may have been removed or replaced while the agent looked.
+      const isSame = ledger.reservations.getNamedVolume(volume.name)?.id === current.id;
+      if (!hasFiles || !isSame) return refuse(refuseEmpty(view, 'is empty'));
+      // Someone may have restored the directory by hand. No launch may create it anew from now on.
+      ledger.reservations.updateVolume(current, { wasUsed: true });
+      ledger.reservations.removeLostVolume(volume.name);
+      respond(this.toView(current));
+    };
+    relay.probeVolume(current.agentId, current.id, onProbed, () =>
+      refuse(refuseEmpty(view, `may be empty (${current.agentId} has not answered)`)),
+    );
+  }
+
+  /** `current` is the volume that has the name now, if any. */
+  private checkAcceptance({ name }: Request<'accept'>, caller: Caller) {
     const { ledger, agents, volumes } = this.deps;
     const volume = this.resolveManaged(name, caller, true);
     const current = ledger.reservations.getNamedVolume(volume.name);
     if (current !== undefined && !agents.isActive(current.agentId))
       throw new MesozooError(
         'NO_AGENT',
-        `the volume "${name}" is on ${current.agentId}, which is away: wait for the agent, or if it will not return, run "mesozoo agent gone ${current.agentId}" first`,
+        `the volume "${name}" is on ${current.agentId}, which is away: wait for the agent, or if it will not return, run "mesozoo agent gone ${current.agentId} --lose-volumes" first`,
       );
     const scopes = new Set(volumes.listClaims(volume).map(({ scope }) => scope));
     if (current === undefined && scopes.has('external') && !scopes.has('application'))
       throw new MesozooError(
         'NO_VOLUME',
-        `a service does not create its shared volume "${name}": run "mesozoo volume create" first`,
+        `a service does not create its shared volume "${name}": run "mesozoo volume create ${name}" first`,
       );
-    const before = this.toView(volume);
-    ledger.reservations.removeLostVolume(volume.name);
-    return current === undefined ? before : this.toView(current);
+    const isLost = ledger.reservations.getLostVolume(volume.name) !== undefined;
+    const task = isLost && current && volumes.findBatchUser(current);
+    if (task)
+      throw new MesozooError(
+        'VOLUME_IN_USE',
+        `the task ${task} may still be filling the volume "${name}": wait for its end, or kill it`,
+      );
+    return { volume, current };
   }
 
   /** Throws NO_VOLUME, VOLUME_IN_USE, NOT_ALLOWED. */
@@ -289,6 +324,7 @@ export class VolumeController {
     sizeMiB: number,
     requested: string | undefined,
     holder: Holder,
+    isSuitable = (_: string) => true,
   ): ResourcePool {
     const { ledger, volumes } = this.deps;
     const open = [...ledger.openAgents()].filter(
@@ -299,12 +335,18 @@ export class VolumeController {
         'NO_AGENT',
         `no agent${requested === undefined ? '' : ` "${requested}"`} takes tasks at the moment`,
       );
-    const possible = open.filter(({ agentId }) => !volumes.findRefusal(agentId, holder));
+    const suitable = open.filter(({ agentId }) => isSuitable(agentId));
+    if (suitable.length === 0)
+      throw new MesozooError(
+        'NO_AGENT',
+        'no agent that takes tasks may run the services of this volume: see "mesozoo service status", or choose one with --agent',
+      );
+    const possible = suitable.filter(({ agentId }) => !volumes.findRefusal(agentId, holder));
     const free = this.countFreeDisk();
     const [best] = possible
       .map((pool) => [pool, free.get(pool.agentId)!] as const)
       .sort((a, b) => b[1] - a[1]);
-    if (best === undefined) throw volumes.findRefusal(open[0]!.agentId, holder);
+    if (best === undefined) throw volumes.findRefusal(suitable[0]!.agentId, holder);
     if (best[1] >= sizeMiB) return best[0];
     throw new MesozooError(
       'NO_SPACE_FOR_VOLUME',
@@ -340,13 +382,23 @@ export class VolumeController {
 
   private toViews(volumes: readonly Volume[]): VolumeView[] {
     const users = this.findUsers(new Set(volumes.map(({ agentId }) => agentId)));
-    return volumes.map((one) => this.toView(one, users));
+    return volumes.map((one) => {
+      const services = this.deps.volumes.listClaims(one).map(({ service }) => service);
+      return {
+        ...this.toView(one, users),
+        ...(services.length > 0 && { services }),
+        ...(this.deps.volumes.isPerAgent(one) && { isPerAgent: true }),
+      };
+    });
   }
 
   private toView(volume: Volume, users = this.findUsers([volume.agentId])): VolumeView {
     const { agents, ledger } = this.deps;
     const { id, name, owner, application, role, agentId, hostname, sizeMiB, createdAtMs } = volume;
-    const naming = role === DEFAULT_ROLE ? { name: parseQualifiedName(name).name } : { name, role };
+    const ownName = parseQualifiedName(name).name;
+    // Another operator who typed the bare name of a volume of `local` would mean one of their own.
+    const qualifiedName = this.deps.users.isEmpty ? name : `${ownName}@${owner}`;
+    const naming = role === DEFAULT_ROLE ? { name: ownName, qualifiedName } : { name, role };
     const view = { id, ...naming, owner, application, agentId, hostname, sizeMiB, createdAtMs };
     if (ledger.reservations.getLostVolume(name)?.id === id) return { ...view, state: 'lost' };
     const use = users.has(id) ? 'used' : 'free';

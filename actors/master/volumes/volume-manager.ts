@@ -138,6 +138,31 @@ export class VolumeManager {
     return this.services?.listener?.listClaims(parseQualifiedName(name).name, owner) ?? [];
   }
 
+  /** Whether the volume is that of a `per-agent` instance, which has no use on another agent. */
+  isPerAgent(volume: Volume): boolean {
+    const claims = this.listClaims(volume);
+    return claims.length > 0 && claims.every(({ isPerAgent }) => isPerAgent);
+  }
+
+  /** Returns the volumes whose data would be lost with the agent. */
+  listAtStake(agentId: AgentId): Volume[] {
+    return this.deps.ledger.reservations.volumesOn(agentId).filter((one) => !this.isPerAgent(one));
+  }
+
+  /** Whether the loss of the agent would take a volume that Mesos' operator API does not know. */
+  hasUserVolumes(agentId: AgentId): boolean {
+    return this.listAtStake(agentId).some(({ role }) => role === DEFAULT_ROLE);
+  }
+
+  /** Returns the id of a task that runs with the volume, and is no instance of a service. */
+  findBatchUser({ agentId, id }: Volume): string | undefined {
+    const launches = [...(this.deps.agents.get(agentId)?.attempts.values() ?? [])];
+    return launches
+      .filter(({ attemptId }) => !this.services?.listener?.isInstance(attemptId))
+      .find((launch) => this.listForLaunch(launch).some((one) => one.id === id))?.info.task_id
+      .value;
+  }
+
   /** Makes the volume's services wait for its owner. Does nothing if no service names it. */
   markLost(volume: Volume, cause: LostVolume['cause']): void {
     const { ledger, log } = this.deps;

@@ -1,20 +1,24 @@
 /**
- * `mesozoo volume create|ls|grow|accept|rm`: manages persistent volumes, which are directories on an agent that
+ * `mesozoo volume create|ls|grow|fill|accept|rm`: manages persistent volumes, which are directories on an agent that
  * outlive tasks.
  */
 
 import type { Command } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { formatVolumeSize, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { findAgent } from '../../core/agent-lookup.ts';
 import { parseSizeOption } from '../../core/arguments.ts';
-import { exitCodes } from '../../core/exit-codes.ts';
+import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatDeletion, formatVolumesTable } from '../../format/volumes.ts';
 import { listVolumes } from '../../services/volumes.ts';
+import { runSession } from '../../tasks/attached/session.ts';
+import { reportTaskEnd, taskToExitCode } from '../../tasks/task-end.ts';
 
 const VOLUME_ARGUMENT = "volume name (NAME@USER for another user's) or id";
 
@@ -34,6 +38,7 @@ Examples:
   addCreate(volume, deps);
   addList(volume, deps);
   addGrow(volume, deps);
+  addFill(volume, deps);
   addAccept(volume, deps);
   addRemove(volume, deps);
 }
@@ -42,7 +47,7 @@ function addCreate(volume: Command, deps: CommandDeps): void {
   const command = volume
     .command('create')
     .description('create an empty volume; tasks that use it run on its agent')
-    .argument('<name>', 'letters, digits, ".", "_" and "-"')
+    .argument('<name>', 'letters, digits, ".", "_" and "-"; NAME@USER for another user')
     .option(
       '--size <size>',
       'size limit, or unlimited; a task that exceeds it is killed (default: 1G)',
@@ -61,7 +66,7 @@ function addCreate(volume: Command, deps: CommandDeps): void {
     ) => {
       const { connection } = context;
       const request = {
-        name,
+        ...(name.includes('@') ? parseQualifiedName(name) : { name }),
         application,
         ...(size !== undefined && { sizeMiB: size }),
         ...(agent !== undefined && { agentId: (await findAgent(connection, agent)).agentId }),
@@ -99,23 +104,59 @@ function addGrow(volume: Command, deps: CommandDeps): void {
   });
 }
 
+function addFill(volume: Command, deps: CommandDeps): void {
+  const command = volume
+    .command('fill')
+    .description('unpack a tar archive from stdin into the replacement of a lost volume')
+    .argument('<volume>', "volume name (NAME@USER for another user's)")
+    .addHelpText(
+      'after',
+      `
+tar runs as the volume's service does, with its account, image and user, so that the service can use the files.
+
+Examples:
+  mesozoo volume fill db-data-0 < db.tar
+  gzip -dc db.tar.gz | mesozoo volume fill db-data-0@ada`,
+    );
+  setAction(deps, command, async (context, name: string) => {
+    const input = context.piped;
+    if (input === undefined)
+      throw new MesozooError('BAD_ARGUMENT', 'expected a tar archive on stdin: add "< BACKUP.tar"');
+    const submitted = await context.connection.call('service.fillVolume', { name });
+    const task = await runSession(context, submitted, { ranks: [0], input });
+    if (task === 'detached') return signalToExitCode('SIGINT');
+    if (task.state === 'TASK_FINISHED')
+      return printResult(
+        context,
+        task,
+        `Filled ${sanitize(name)}. Next: mesozoo volume accept ${sanitize(name)}\n`,
+      );
+    reportTaskEnd(context, task);
+    context.report(
+      `mesozoo: ${name} may have a part of the archive: fill it again before you accept it`,
+    );
+    return taskToExitCode(task);
+  });
+}
+
 function addAccept(volume: Command, deps: CommandDeps): void {
   const command = volume
     .command('accept')
     .description('let a service continue after the loss of its volume')
     .argument('<volume>', VOLUME_ARGUMENT)
+    .option('--empty', 'start without data if the volume is missing or empty')
     .addHelpText(
       'after',
       `
-The instance starts with the volume that has this name now, or else with an empty one. To restore the data, create
-the volume if it no longer exists, and fill it with a task first.
+The instance starts with the volume that has this name now. Create and fill that first, as "mesozoo status" says.
 
 Examples:
-  mesozoo volume accept db-data-0`,
+  mesozoo volume accept db-data-0
+  mesozoo volume accept cache-data-0@ada --empty`,
     );
-  setAction(deps, command, async (context, name: string) => {
+  setAction(deps, command, async (context, name: string, { empty }: { empty?: true }) => {
     // The reply describes the volume that has the name now, or the lost one if there is none.
-    const view = await context.connection.call('volume.accept', { name });
+    const view = await context.connection.call('volume.accept', { name, ...(empty && { empty }) });
     if (context.json) context.printJson(view);
     else if (view.state === 'lost')
       context.print(`${sanitize(view.name)}: its instance will start with an empty volume\n`);

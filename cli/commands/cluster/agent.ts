@@ -118,22 +118,27 @@ function addGone(agent: Command, deps: CommandDeps): void {
     .command('gone')
     .description('mark an agent as permanently gone; its tasks are lost immediately')
     .argument('<agent>', agentArgument)
+    .option('--lose-volumes', "give up the data in the agent's volumes")
     .addHelpText(
       'after',
       `
 Tasks that have attempts left run elsewhere. This cannot be undone: if the agent returns, it must kill its tasks and
-gets no new ones. Start it with a new id instead. Its volumes are lost, and services that use them wait for their
-owners. A singleton that it ran starts elsewhere, so make sure that its process has ended.
+gets no new ones. Start it with a new id instead. A singleton that it ran starts elsewhere, so make sure that its
+process has ended. An agent that has volumes needs --lose-volumes; their services then wait until they are restored.
 
 Examples:
   mesozoo agent gone agent-3`,
     );
-  setAction(deps, command, async (context, word: string) => {
-    const gone = await changeAgent(context, 'gone', word);
-    if (!context.json)
-      for (const line of describeLosses(gone)) context.print(`${sanitize(line)}\n`);
-    return exitCodes.ok;
-  });
+  setAction(
+    deps,
+    command,
+    async (context, word: string, { loseVolumes }: { loseVolumes?: true }) => {
+      const gone = await changeAgent(context, 'gone', word, loseVolumes && { loseVolumes });
+      if (!context.json)
+        for (const line of describeLosses(gone)) context.print(`${sanitize(line)}\n`);
+      return exitCodes.ok;
+    },
+  );
 }
 
 function* describeLosses({ agentId, lostVolumes = [], services }: AgentEntry & AgentLosses) {
@@ -141,7 +146,7 @@ function* describeLosses({ agentId, lostVolumes = [], services }: AgentEntry & A
   if (services !== undefined) yield `Affected services: ${services.join(', ')}`;
   for (const volume of lostVolumes) {
     const name = formatVolumeName(volume);
-    const wait = `: ${volume.services.join(', ')} waits until you restore it, or accept an empty one; see: mesozoo volume accept --help`;
+    const wait = `: ${volume.services.join(', ')} waits until it is restored; "mesozoo status" has the commands`;
     yield `The volume ${name} is lost${volume.services.length > 0 ? wait : ''}`;
   }
 }
@@ -174,7 +179,7 @@ async function changeAgent(
   context: Context,
   name: 'drain' | 'undrain' | 'gone' | 'unreserve',
   word: string,
-  more: { withinSeconds?: number; role?: string } = {},
+  more: { withinSeconds?: number; role?: string; loseVolumes?: true } = {},
 ): Promise<AgentEntry & AgentLosses> {
   const { connection } = context;
   const { agentId } = await findAgent(connection, word);

@@ -14,13 +14,13 @@ import {
   renameSync,
   unlinkSync,
 } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join, relative, resolve } from 'node:path';
 import type { VolumeDirectories } from '#actors/ports/volume-directories.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
 import { CLOSED_VOLUMES, linkClosedVolumes, locateVolume } from './closed-volumes.ts';
 import { measureDirectories } from './disk-usage.ts';
 import { removeDirectories } from './remove-directories.ts';
-import type { RunAsRoot } from './run-as-root.ts';
+import { type RunAsRoot, runOnAnyFiles } from './run-as-root.ts';
 import { type User, UserResolver } from './users.ts';
 
 export function openVolumeDirectories(directory: string, runAsRoot?: RunAsRoot): VolumeDirectories {
@@ -48,6 +48,16 @@ export function openVolumeDirectories(directory: string, runAsRoot?: RunAsRoot):
         );
     },
     measure: (ids, done) => measureDirectories(root, ids, done, (id) => [getPath(id)], runAsRoot),
+    hasFiles(id, done) {
+      // An image may have given the directory to a user whose files the agent cannot list.
+      const path = `./${relative(root, getPath(id))}`;
+      const argv = ['find', path, '-mindepth', '1', '-maxdepth', '1', '-print', '-quit'];
+      if (!isVolume(id)) setImmediate(done, false);
+      else
+        void runOnAnyFiles(runAsRoot, argv, { directory: root }).then(({ status, output }) =>
+          done(status === 0 && output.includes(`${path}/`)),
+        );
+    },
     remove(id, done) {
       if (!existsSync(root)) setImmediate(done);
       else void removeDirectories([id, join(CLOSED_VOLUMES, id)], root, runAsRoot).then(done);

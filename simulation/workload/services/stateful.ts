@@ -161,7 +161,7 @@ export class StatefulWorkload implements Workload {
   private markGone(): void {
     const { name, process } = this.random.pick(this.tasks.agents);
     if (this.goneHosts.size > 0 || process.actor === undefined) return;
-    const request = { agentId: process.actor.agentId };
+    const request = { agentId: process.actor.agentId, loseVolumes: true };
     this.goneHosts.add(name);
     this.queue.push({ endpoint: 'cluster.gone', request });
   }
@@ -169,7 +169,7 @@ export class StatefulWorkload implements Workload {
   private acceptLosses(): void {
     for (const { name } of this.oracle.listVolumes('lost')) {
       this.checkers.db.onLossAccepted(name.split('-').at(-1)!);
-      this.send('volume.accept', { name });
+      this.send('volume.accept', { name, empty: true });
     }
   }
 

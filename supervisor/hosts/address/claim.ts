@@ -4,7 +4,7 @@ import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { resolveAddresses } from '#runtime/net/local-address.ts';
 import { type Host, updateHost } from '../model/registry.ts';
-import { filterAgentsOnHost, isReachable } from '../registry/decommission.ts';
+import { filterOnHost, isReachable } from '../registry/decommission.ts';
 import type { HostRegistryStore, VersionedRegistry } from '../registry/store.ts';
 
 export interface AddressClaim {
@@ -23,7 +23,7 @@ export async function claimAddress(
 ): Promise<VersionedRegistry> {
   // A copy of a disk has the host's key too, but the leader accepts only one of their agents.
   const isAccepted = (agent: AgentEntry) => isReachable(agent) && agent.ip === agentIp;
-  if (host.agents > 0 && !filterAgentsOnHost(host, agents).some(isAccepted))
+  if (host.agents > 0 && !filterOnHost(host, agents).some(isAccepted))
     throw refuse(`its agent is not registered from ${agentIp}: see "mesozoo status"`);
   const moved = { address, hasMoved: undefined };
   if (host.isTrusted) return store.update((registry) => updateHost(registry, host.id, moved));

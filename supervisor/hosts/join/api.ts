@@ -8,7 +8,7 @@ import { accountName } from '#protocol/auth/account-name.ts';
 import type { Keyring } from '#protocol/auth/keyring.ts';
 import type { Login } from '#protocol/auth/logins.ts';
 import type { AgentFault } from '#protocol/cluster/cluster-api.ts';
-import { hostAddress, hostName } from '#protocol/cluster/host-api.ts';
+import { type HostVolumes, hostAddress, hostName } from '#protocol/cluster/host-api.ts';
 import type { Secrets } from '../../config/data-directory.ts';
 import type { TrustBundles } from '../model/enrollment.ts';
 import { serverSchema } from '../model/registry.ts';
@@ -59,7 +59,8 @@ export const joinApiRequests = {
   }),
   /** Precedes each start of a host. Fails with DUPLICATE_IDENTITY if that host is running elsewhere. */
   claim: claimant,
-  leave: z.object({ now: z.boolean() }),
+  /** Only an operator can cancel a leave, so that no host can undo its own removal. */
+  leave: z.object({ now: z.boolean(), losesVolumes: z.boolean().optional() }),
   /** Stores the host's report on an upgrade, and returns its order. */
   report: reportSchema,
   /** Returns the package of an upgrade. */
@@ -120,7 +121,7 @@ export interface JoinApiReplies {
   rotated: object;
   vouch: Login;
   claim: object;
-  leave: HostStatus;
+  leave: HostStatus & HostVolumes;
   report: { readonly order?: Order | undefined };
   release: { readonly base64: string };
 }

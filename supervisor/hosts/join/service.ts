@@ -36,7 +36,12 @@ import {
   type Server,
 } from '../model/registry.ts';
 import { getHostKey } from '../model/upgrade-record.ts';
-import { fetchAgents, filterAgentsOnHost, isReachable } from '../registry/decommission.ts';
+import {
+  describeVolumes,
+  fetchAgents,
+  filterOnHost,
+  isReachable,
+} from '../registry/decommission.ts';
 import type { HostRegistryStore, VersionedRegistry } from '../registry/store.ts';
 import { getKeyringOfHost, type Rotator } from '../rotation/rotator.ts';
 import {
@@ -183,10 +188,7 @@ export class JoinService {
         return {};
       },
       agent: async (_, caller) => {
-        const agents = filterAgentsOnHost(
-          requireHost(registry(), caller),
-          await fetchAgents(connection),
-        );
+        const agents = filterOnHost(requireHost(registry(), caller), await fetchAgents(connection));
         const tasks = agents.reduce((sum, { attempts }) => sum + attempts, 0);
         return {
           isRegistered: agents.some(isReachable),
@@ -219,16 +221,18 @@ export class JoinService {
         rotator.acknowledge(requireHost(registry(), caller), step).then(() => ({})),
       vouch: async ({ account, owner }, caller) =>
         this.deps.logins.vouch(requireHost(registry(), caller), account, owner),
-      leave: async ({ now }, caller) => {
+      leave: async (options, caller) => {
         const key = requireKey(caller);
+        const known = findHostByKey(registry(), key);
+        const volumes = known && (await describeVolumes(connection, registry(), known));
         const changed = await store.update((current) => {
           const host = findHostByKey(current, key);
           // The host has been removed already, for example before a repeated request. The status
           // that we return tells it so.
-          return host === undefined ? current : markLeaving(current, host.name, now);
+          return host === undefined ? current : markLeaving(current, host.name, options);
         });
         await applyRegistry(changed);
-        return buildHostStatus(changed, key);
+        return { ...buildHostStatus(changed, key), ...volumes };
       },
     };
   }

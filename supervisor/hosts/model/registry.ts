@@ -5,7 +5,6 @@
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { hostAddress, hostProcesses } from '#protocol/cluster/host-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -49,6 +48,10 @@ const hostSchema = serverSchema.extend({
       now: z.boolean(),
       /** Set by `mesozoo leave --no-rotate`: the removal starts no rotation of the secrets. */
       keepsSecrets: z.boolean().optional(),
+      /** Set by `mesozoo leave --lose-volumes`: the host does not wait for its volumes. */
+      losesVolumes: z.boolean().optional(),
+      /** Set before the first step that cannot be undone. The leave can no longer be cancelled. */
+      isCommitted: z.boolean().optional(),
       blockedReason: z.string().optional(),
     })
     .optional(),
@@ -226,8 +229,7 @@ function chooseName({ hosts }: HostRegistry, { name, isNameExplicit }: JoinReque
 export function markLeaving(
   registry: HostRegistry,
   name: string,
-  now: boolean,
-  keepsSecrets?: boolean,
+  { now, keepsSecrets, losesVolumes }: NonNullable<Host['leaving']>,
 ): HostRegistry {
   const host = requireHostNamed(registry, name);
   const staying = registry.hosts.filter((each) => each !== host && !each.leaving);
@@ -239,11 +241,33 @@ export function markLeaving(
   if (!staying.some(({ masters }) => masters > 0)) throw lastOfRole('master');
   return updateHost(registry, host.id, {
     leaving: {
+      ...host.leaving,
       // The host may be leaving already. A second request can hurry that, but not slow it down.
-      now: now || host.leaving?.now === true,
+      now: now || losesVolumes === true || host.leaving?.now === true,
+      losesVolumes: losesVolumes || host.leaving?.losesVolumes,
       keepsSecrets: keepsSecrets ?? host.leaving?.keepsSecrets,
     },
   });
+}
+
+/** Changes nothing unless the host is leaving. Throws NO_HOST, or BAD_REQUEST if it is too late. */
+export function cancelLeave(registry: HostRegistry, name: string): HostRegistry {
+  const { id, leaving } = requireHostNamed(registry, name);
+  if (leaving?.isCommitted)
+    throw badRequest(
+      `it is too late to keep ${name}, whose removal has begun: let it leave, and then join it again with "mesozoo host invite"`,
+    );
+  return updateHost(registry, id, { leaving: undefined });
+}
+
+/** Changes nothing if the leave has been cancelled. */
+export function updateLeave(
+  registry: HostRegistry,
+  id: string,
+  change: Pick<NonNullable<Host['leaving']>, 'isCommitted' | 'blockedReason'>,
+): HostRegistry {
+  const leaving = registry.hosts.find((each) => each.id === id)?.leaving;
+  return leaving ? updateHost(registry, id, { leaving: { ...leaving, ...change } }) : registry;
 }
 
 export function updateHost(
@@ -280,12 +304,6 @@ export function findPendingStep({ rotation }: HostRegistry, { id }: Host): strin
 
 export function listServers({ hosts }: Pick<HostRegistry, 'hosts'>): Server[] {
   return hosts.filter(({ isTrusted }) => isTrusted).map((each) => serverSchema.parse(each));
-}
-
-/** The first host names its agents `agent-N`; the others use their host id. */
-export function isAgentOnHost({ id }: { id: string }, isFirst: boolean, agentId: string): boolean {
-  const name = getAgentName(agentId);
-  return isFirst ? /^agent-\d+$/.test(name) : name === id;
 }
 
 function badRequest(message: string): MesozooError {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { isAgentOnHost } from '#protocol/agents/agent-ids.ts';
 import { hostAddress, hostName } from '#protocol/cluster/host-api.ts';
 import { formatJoinToken, parseJoinToken } from '#protocol/cluster/join-token.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -7,12 +8,13 @@ import { deriveHostName } from '../model/enrollment.ts';
 import {
   addInvitation,
   admitHost,
+  cancelLeave,
   type Host,
   type HostRegistry,
-  isAgentOnHost,
   type JoinRequest,
   markLeaving,
   registrySchema,
+  updateLeave,
 } from '../model/registry.ts';
 import { readAccountTrust, setAccountTrust } from './account-trust.ts';
 
@@ -126,18 +128,23 @@ test('trust in accounts is off by default, and a repeated grant changes no login
   const trusted = setAccountTrust(joined, 'gpu', 'one');
   expect(listNonces(joined)).toEqual([]);
   expect(listNonces(setAccountTrust(trusted, 'gpu', 'two'))).toEqual(['one']);
-  expect(listNonces(markLeaving(trusted, 'gpu', false))).toEqual(['one']);
-  expect(listNonces(markLeaving(trusted, 'gpu', true))).toEqual([]);
+  expect(listNonces(markLeaving(trusted, 'gpu', { now: false }))).toEqual(['one']);
+  expect(listNonces(markLeaving(trusted, 'gpu', { now: true }))).toEqual([]);
   expect(() => setAccountTrust(joined, 'first', undefined)).toThrow(/always logs its accounts in/);
 });
 
 test('a host may leave only if a coord and a master remain', () => {
   const registry = createRegistry(first, createHost('b', [4], 0), createHost('c', [], 1));
-  expect(() => markLeaving(registry, 'nobody', false)).toThrow(/no host nobody/);
-  const leaving = markLeaving(registry, 'first', true);
-  expect(() => markLeaving(leaving, 'b', false)).toThrow(/no coord would be left/);
-  expect(() => markLeaving(leaving, 'c', false)).toThrow(/no master would be left/);
-  expect(markLeaving(leaving, 'first', false).hosts[0]?.leaving).toEqual({ now: true });
+  expect(() => markLeaving(registry, 'nobody', { now: false })).toThrow(/no host nobody/);
+  const leaving = markLeaving(registry, 'first', { now: true });
+  expect(() => markLeaving(leaving, 'b', { now: false })).toThrow(/no coord would be left/);
+  expect(() => markLeaving(leaving, 'c', { now: false })).toThrow(/no master would be left/);
+  expect(markLeaving(leaving, 'first', { now: false }).hosts[0]?.leaving).toEqual({ now: true });
+  // Of a cancellation and the final step, the first that is written wins.
+  const commit = (each: typeof registry) =>
+    updateLeave(each, leaving.hosts[0]!.id, { isCommitted: true });
+  expect(commit(cancelLeave(leaving, 'first'))).toEqual(registry);
+  expect(() => cancelLeave(commit(leaving), 'first')).toThrow(/too late/);
 });
 
 test.each([

@@ -53,7 +53,8 @@ test('an agent-only host that is away has no login until it has caught up', () =
 test('only a trusted host that leaves starts a rotation, which revokes the join tokens', () => {
   expect(removeHostAndRotate(idle, 'worker', '1').rotation).toBeUndefined();
   expect(
-    removeHostAndRotate(markLeaving(idle, 'a', false, true), 'a', '1').rotation,
+    removeHostAndRotate(markLeaving(idle, 'a', { now: false, keepsSecrets: true }), 'a', '1')
+      .rotation,
   ).toBeUndefined();
   const left = removeHostAndRotate(idle, 'a', '1');
   expect([getStep(left), left.invitations]).toEqual(['installing 1', []]);

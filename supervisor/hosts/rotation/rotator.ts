@@ -37,7 +37,7 @@ import {
   type Rotation,
   type Server,
 } from '../model/registry.ts';
-import { fetchAgents, filterAgentsOnHost, isReachable } from '../registry/decommission.ts';
+import { fetchAgents, filterOnHost, isReachable } from '../registry/decommission.ts';
 import type { HostRegistryStore, VersionedRegistry } from '../registry/store.ts';
 import { listPendingHosts, recordProgress, STANDALONE, sendRotationEvent } from './progress.ts';
 
@@ -178,7 +178,7 @@ export class Rotator {
     // it tasks that the master has not given up. So it counts as away only if the master has
     // declared its agents unreachable, or they are absent and have no tasks.
     const away = pending.filter((host) =>
-      filterAgentsOnHost(host, agents).every(
+      filterOnHost(host, agents).every(
         (agent) => agent.state === 'unreachable' || (!isReachable(agent) && agent.attempts === 0),
       ),
     );

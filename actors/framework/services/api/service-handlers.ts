@@ -56,6 +56,7 @@ import { provideCommandVolumes } from '../placement/shared-volumes.ts';
 import { findWait } from '../placement/waits.ts';
 import type { DeploymentController, DeploymentRequest } from '../rollout/deployments.ts';
 import { submitCommand } from '../rollout/preparation.ts';
+import { submitFill } from '../rollout/volume-restore.ts';
 import { toDefinitionView } from '../status/definition.ts';
 import { listNotes } from '../status/notes.ts';
 import { toDeploymentView, toImageCheck, toStatus, toSummary } from '../status/views.ts';
@@ -133,6 +134,7 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
       ),
     'service.promote': (request, caller) => promote(deps, request, caller),
     'service.run': (request, caller) => runOnce(deps, request, caller),
+    'service.fillVolume': ({ name }, caller) => ({ taskId: submitFill(deps, name, caller) }),
     'service.stop': ({ name }, caller) => stop(deps, name, 'STOP_REQUESTED', caller),
     'service.remove': ({ name }, caller) => stop(deps, name, 'REMOVE_REQUESTED', caller),
   };

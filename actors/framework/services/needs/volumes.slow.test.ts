@@ -116,8 +116,8 @@ describe('loss', () => {
     expect(world.status.instances[0]!.state).toBe('pending');
     expect(getMessage()).toContain(reason);
   };
-  const accept = () => {
-    world.call('volume.accept', { name: 'web-data-0' });
+  const accept = (options: { empty?: true } = { empty: true }) => {
+    world.call('volume.accept', { name: 'web-data-0', ...options });
     world.run(3_000);
     expect(world.status).toMatchObject({
       ready: 2,
@@ -125,7 +125,8 @@ describe('loss', () => {
     });
     expect(world.call('cluster.overview').warnings).toEqual([]);
   };
-  const markGone = () => world.call('cluster.gone', { agentId: listVolumes()[0]!.agentId });
+  const markGone = () =>
+    world.call('cluster.gone', { agentId: listVolumes()[0]!.agentId, loseVolumes: true });
   const loseDirectory = () => {
     const { agent } = findProcess(0)!;
     const { onLaunch } = agent;
@@ -151,10 +152,45 @@ describe('loss', () => {
 
   test('a volume that is being restored is not used until the owner says so', () => {
     markGone();
-    const { id } = world.call('volume.create', { name: 'web-data-0', sizeMiB: 10 });
-    expectWait('fill it with a task');
-    accept();
+    expect(() => accept({})).toThrow(/VOLUME_EMPTY.*does not exist/);
+    const { id, agentId } = world.call('volume.create', { name: 'web-data-0', sizeMiB: 10 });
+    expectWait('run "mesozoo volume fill web-data-0 <');
+    expect(() => accept({})).toThrow(/VOLUME_EMPTY.*is empty/);
+    const { taskId } = world.call('service.fillVolume', { name: 'web-data-0' });
+    world.run(1_000);
+    world.agents.find((one) => one.agentId === agentId)!.volumeUsageMiB = { [id]: 1 };
+    expect(() => accept({})).toThrow('may still be filling');
+    world.call('task.kill', { taskId });
+    world.run(1_000);
+    accept({});
+    expect(() => world.call('service.fillVolume', { name: 'web-data-0' })).toThrow(
+      'no service waits',
+    );
     expect(findProcess(0)!.launch.volumes).toMatchObject([{ id }]);
+  });
+
+  test('a replacement is created where its service may run, not where most disk is free', () => {
+    const constraints = [{ attribute: 'agentId', in: ['a1', 'a2'] }];
+    world.apply({ ...withSize(10), name: 'db', count: 1, listen: undefined, constraints });
+    world.run(5_000);
+    const { agentId } = listVolumes().find(({ name }) => name === 'db-data-0')!;
+    const other = agentId === 'a1' ? 'a2' : 'a1';
+    world.call('volume.create', { name: 'ballast', sizeMiB: 500, agentId: other });
+    world.call('cluster.gone', { agentId, loseVolumes: true });
+    expect(world.call('volume.create', { name: 'db-data-0', sizeMiB: 10 }).agentId).toBe(other);
+  });
+
+  test('the volume of a per-agent instance goes with its agent, and is no loss', () => {
+    world.apply({ ...withSize(10), name: 'edge', count: 'per-agent', listen: undefined });
+    world.run(5_000);
+    const used = listVolumes()
+      .filter((one) => !one.isPerAgent)
+      .map((one) => one.agentId);
+    const { agentId } = world.agents.find((one) => !used.includes(one.agentId))!;
+    expect(listVolumes()).toHaveLength(5);
+    world.call('cluster.gone', { agentId });
+    world.run(5_000);
+    expect(listVolumes().map(({ state }) => state)).toEqual(Array(4).fill('used'));
   });
 
   test('neither a restart nor a new service of the name bypasses the decision', () => {

@@ -96,7 +96,9 @@ export function listClaims(
       chart.value !== 'removing' &&
       (scope !== 'instance' || listWantedIndexes(service).includes(index));
     const hasRun = number === stableVersion;
-    return { service: name, application, scope, isWanted, isActive: chart.isActive, hasRun };
+    const isPerAgent = scope === 'instance' && service.count === PER_AGENT;
+    const { isActive } = chart;
+    return { service: name, application, scope, isWanted, isActive, hasRun, isPerAgent };
   });
 }
 

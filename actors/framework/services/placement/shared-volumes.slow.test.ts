@@ -127,7 +127,7 @@ test('a size can be added and removed without a restart', () => {
 
 test.each([false, true])('a lost volume waits for its owner (restored: %s)', (isRestored) => {
   apply('shop', { db: {} });
-  world.call('cluster.gone', { agentId: listAgents()[0] });
+  world.call('cluster.gone', { agentId: listAgents()[0], loseVolumes: true });
   if (isRestored) world.call('volume.create', { name: 'shop-data', sizeMiB: 0 });
   else
     expect(() => world.call('service.run', { name: 'shop-db', argv: ['a'] })).toThrow(
@@ -135,7 +135,7 @@ test.each([false, true])('a lost volume waits for its owner (restored: %s)', (is
     );
   apply('shop', { db: {} });
   expect(world.started).toHaveLength(1);
-  world.call('volume.accept', { name: 'shop-data' });
+  world.call('volume.accept', { name: 'shop-data', empty: true });
   world.run(4_000);
   expect(listVolumes()).toMatchObject([{ application: 'shop', state: 'used' }]);
 });

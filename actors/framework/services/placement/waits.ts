@@ -126,7 +126,7 @@ function findVolumeWait(deps: Deps, task: NextTask) {
     if (loss !== undefined) return waitFor('volume', formatVolumeName({ name, owner }), loss);
     // The absence of an agent means nothing until it has had time to register.
     if (!existing || serviceHost.getAgent(existing.agentId) || !serviceHost.isSettled()) continue;
-    const message = `the volume ${name} is on ${existing.agentId}, which is not connected: start that agent, or if it or its data will not return, run "mesozoo agent gone" for it`;
+    const message = `the volume ${name} is on ${existing.agentId}, which is not connected: start that agent, or if it or its data will not return, run "mesozoo agent gone ${existing.agentId} --lose-volumes"`;
     return waitFor('agent', existing.agentId, message);
   }
   return undefined;

@@ -172,7 +172,7 @@ export function submitCommand(
   return deps.tasks.submit(template, service.owner, purpose !== 'run');
 }
 
-function buildCommandRequest(
+export function buildCommandRequest(
   deps: Deps,
   { name, owner }: Service,
   definition: Definition,

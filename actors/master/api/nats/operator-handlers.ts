@@ -78,7 +78,7 @@ export function createVolumeHandlers(
     'volume.create': (request, caller) => volumes.create(request, caller),
     'volume.list': (request) => volumes.list(request),
     'volume.grow': (request, caller) => volumes.grow(request, caller),
-    'volume.accept': (request, caller) => volumes.accept(request, caller),
+    'volume.accept': { handle: (request, context) => volumes.accept(request, context) },
     'volume.remove': (request, caller) => volumes.remove(request, caller, tasks),
   };
 }

@@ -9,7 +9,7 @@ import type { Caller } from '#actors/shared/auth/caller.ts';
 import { emptyResponse, textResponse } from '#actors/shared/http/responses.ts';
 import type { AgentId, FrameworkId } from '#protocol/core/ids.ts';
 import type { Mesos } from '#protocol/mesos/messages.ts';
-import { reject } from './errors.ts';
+import { reject, withErrorPrefix } from './errors.ts';
 
 interface AgentCall {
   readonly agent_id: Mesos<'AgentID'>;
@@ -41,11 +41,18 @@ export function reactivateAgent({ operators, agentController }: Kernel, call: Ag
   return emptyResponse(200);
 }
 
-export function markAgentGone({ agents, operators, agentController }: Kernel, call: AgentCall) {
+export function markAgentGone(
+  { agents, operators, agentController, volumes }: Kernel,
+  call: AgentCall,
+) {
   const agentId = call.agent_id.value as AgentId;
   if (!agents.get(agentId) && !operators.maintenance.get(agentId))
     return textResponse(404, `Agent '${agentId}' not found`);
-  agentController.markGone({ agentId });
+  // As in Mesos, the call gives up the volumes of frameworks. It has no field for those of users.
+  const loseVolumes = !volumes.hasUserVolumes(agentId);
+  withErrorPrefix('Failed to mark the agent as gone', () =>
+    agentController.markGone({ agentId, loseVolumes }),
+  );
   return emptyResponse(200);
 }
 

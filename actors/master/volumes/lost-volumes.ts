@@ -1,0 +1,43 @@
+/** The advice for a lost volume, and the checks before its service may continue. */
+
+import type { Problem } from '#protocol/cluster/problems.ts';
+import type { VolumeView } from '#protocol/cluster/volume-api.ts';
+import { formatVolumeName, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { LostVolume } from '../scheduling/ledger/reservations.ts';
+
+/**
+ * Says how the volume was lost, and how to restore it. `exists`: a volume has its name now. Every
+ * command has the qualified name, so that it means the same volume for the owner and an operator.
+ */
+export function describeLoss(lost: LostVolume, view: VolumeView, exists: boolean): Problem {
+  const { cause, agentId, id, sizeMiB, owner } = lost;
+  const name = view.qualifiedName!;
+  const how = {
+    agentGone: `its agent ${agentId} is gone`,
+    directoryMissing: `its directory volumes/${id} is missing on ${agentId}`,
+    removed: 'it was removed',
+  }[cause];
+  const size = sizeMiB === UNLIMITED_SIZE ? 'unlimited' : `${sizeMiB}M`;
+  const steps = [
+    ...(exists ? [] : [`create ${name} --size ${size}`]),
+    `fill ${name} < BACKUP.tar`,
+    `accept ${name}`,
+  ].map((step) => `"mesozoo volume ${step}"`);
+  return {
+    code: 'VOLUME_LOST',
+    severity: 'warning',
+    object: `volume/${formatVolumeName(view)}`,
+    owner,
+    message: `the volume ${formatVolumeName(view)} is lost, because ${how}`,
+    remedy: `to restore it, run ${steps.join(', then ')}; to start without the data, add --empty to the last`,
+  };
+}
+
+/** `finding` says why the volume cannot be taken to have data, such as "is empty". */
+export function refuseEmpty({ qualifiedName: name }: VolumeView, finding: string): MesozooError {
+  return new MesozooError(
+    'VOLUME_EMPTY',
+    `the volume ${name} ${finding}, so its service would start without its data: restore it as "mesozoo status" says, or if you mean that, run "mesozoo volume accept ${name} --empty"`,
+  );
+}
