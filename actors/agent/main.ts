@@ -39,6 +39,7 @@ import { openUptimeRecord, readUptime } from '#runtime/agent/host/uptime.ts';
 import { openVolumeDirectories } from '#runtime/agent/host/volume-directories.ts';
 import { awaitDiskSpace, checkDisk, freeDisk } from '#runtime/agent/sandbox/disk-reserve.ts';
 import { buildAgentUrl, LocalTaskFiles } from '#runtime/agent/task-files/task-files.ts';
+import { createVolumeImporter } from '#runtime/agent/volume-transfer/importer.ts';
 import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { followKeyring, loadLocalSecret } from '#runtime/auth/secrets-file.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
@@ -227,6 +228,7 @@ void runProcess({
       images: processes.pulledImages,
       limits: config,
     });
+    const transfer = { root: resolve(config.data, 'volumes'), runAsRoot: processes.runAsRoot, log };
     return {
       ports: {
         ...common,
@@ -236,7 +238,10 @@ void runProcess({
           ...createHostUsage(config, nvidia, detection),
           checkDisk: () => checkDisk(sandboxes),
         },
-        volumes: openVolumeDirectories(join(config.data, 'volumes'), processes.runAsRoot),
+        volumes: {
+          ...openVolumeDirectories(transfer.root, processes.runAsRoot),
+          copy: createVolumeImporter({ ...transfer, connect: files.connect }),
+        },
         processes,
         http,
         proxy,

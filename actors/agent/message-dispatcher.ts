@@ -165,6 +165,14 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
       attempts.hooks.volumes.probe(volumeId, (hasFiles) =>
         send(masterId, { type: 'volumeProbed', requestId, hasFiles }),
       ),
+    confirmUnused: ({ masterId, moveId, volumeIds }) => {
+      if (!volumeIds.some((id) => attempts.hooks.volumes.isUsed(id)))
+        send(masterId, { type: 'volumesUnused', moveId });
+    },
+    copyVolumes: (message) =>
+      attempts.hooks.volumes.receiver.receive(message, (report) =>
+        send(message.masterId, { type: 'copyReport', ...report }),
+      ),
     acknowledge: ({ attemptId, number }) => updates.acknowledge(attemptId, number),
     readOutput: ({ masterId, requestId, attemptId, stream, offset, length }) => {
       const read = output.read(attemptId, stream, offset, length);

@@ -2,7 +2,7 @@
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
-import { formatVolumeSize, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
+import { formatMove, formatVolumeSize, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { sanitize } from './sanitize.ts';
 import { formatTable } from './table.ts';
@@ -10,6 +10,7 @@ import { formatTable } from './table.ts';
 export function formatVolumesTable(volumes: readonly VolumeView[]): string {
   const hasUsers = volumes.some(({ owner }) => owner !== LOCAL_USER);
   const hasApplications = volumes.some(({ application }) => application);
+  const hasMoves = volumes.some(formatUnfinishedMove);
   return formatTable<VolumeView>(
     [
       { title: 'NAME', value: ({ name }) => name },
@@ -27,6 +28,7 @@ export function formatVolumesTable(volumes: readonly VolumeView[]): string {
       ...(hasApplications
         ? [{ title: 'APPLICATION', value: (one: VolumeView) => one.application }]
         : []),
+      ...(hasMoves ? [{ title: 'MOVE', value: formatUnfinishedMove }] : []),
     ],
     volumes,
   );
@@ -35,6 +37,12 @@ export function formatVolumesTable(volumes: readonly VolumeView[]): string {
 export function formatDeletion({ name, state }: VolumeView): string {
   const later = state === 'away' ? '; its files will be deleted when its agent returns' : '';
   return `Deleted ${sanitize(name)}${later}\n`;
+}
+
+function formatUnfinishedMove({ move }: VolumeView): string | undefined {
+  return move && move.state !== 'succeeded' && move.state !== 'cancelled'
+    ? formatMove(move)
+    : undefined;
 }
 
 function formatUsage({ usedMiB, sizeMiB }: VolumeView): string | undefined {

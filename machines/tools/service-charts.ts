@@ -1,4 +1,5 @@
-/** The catalogue's entries for the charts in machines/services/. */
+/** The catalogue's entries for the charts of services and their volumes. */
+import { moveMachine } from '../scheduling/move.ts';
 import { deploymentMachine } from '../services/deployment.ts';
 import { instanceMachine } from '../services/instance.ts';
 import { serviceMachine } from '../services/service.ts';
@@ -66,6 +67,25 @@ export const serviceCharts: readonly Chart[] = [
       BACKOFF_ELAPSED: 'the delay before the restart has elapsed',
       RETIRED: 'the instance is replaced, or no longer needed',
       DRAINED: 'no proxy has a connection to the task, or the shutdown timeout has expired',
+    },
+    inputs: [undefined],
+  },
+  {
+    name: 'move',
+    directory: 'scheduling',
+    machine: moveMachine,
+    purpose:
+      'The move of volumes to another agent. One copy counts at any time, and the other is a spare that no task may use.',
+    events: {
+      PREPARED:
+        'the target has room and the images, it can keep the owners, and no batch task uses the volumes',
+      WRITERS_STOPPED: 'the source has confirmed that no process uses the volumes',
+      COPIED: 'the target has verified the copies, and written them to its disk',
+      SERVED: 'an instance is available on each new copy, or no running service needs it',
+      SPARE_GIVEN_UP: 'the source was marked as gone, or the volumes move again',
+      TARGET_GONE: 'the target was marked as gone',
+      FAILED: 'a check or the copy has failed, the target is drained or away, or a volume is lost',
+      CANCELLED: 'a user has cancelled the move',
     },
     inputs: [undefined],
   },

@@ -13,6 +13,7 @@
 import { allowances } from '../auth/user-api.ts';
 import { location } from '../cluster/duplicates.ts';
 import {
+  anyText,
   bytes,
   type Checked,
   check,
@@ -74,6 +75,8 @@ export type ExecutorName = 'process' | 'noop';
 
 const volumeId = matching(/^\w{1,63}-[0-9a-f]{16}$/);
 const messageData = text(limits.executorMessageBytes);
+
+const moveId = matching(/^[0-9a-f]{16}$/);
 
 const launchVolume = record({
   id: volumeId,
@@ -286,6 +289,19 @@ const masterMessages = {
   /** The volume was destroyed. Repeated until the agent replies with `volumeRemoved`. */
   removeVolume: { volumeId },
   probeVolume: { requestId, volumeId },
+  /** Repeated until the source of a move replies with `volumesUnused`. */
+  confirmUnused: { moveId, volumeIds: list(volumeId) },
+  /**
+   * Has the target of a move fetch each `sourceId` from the agent `source`, as the volume `id`. A dry
+   * run only checks that it could. Repeated until `copyReport` says that it is done.
+   */
+  copyVolumes: {
+    moveId,
+    isDryRun: flag,
+    source: agentId,
+    grant: anyText,
+    volumes: list(record({ id: volumeId, sourceId: volumeId, mustExist: flag })),
+  },
   /** This update and all earlier ones are committed. */
   acknowledge: { attemptId, number },
   readOutput: {
@@ -540,6 +556,17 @@ const agentMessages = {
   volumeRemoved: { volumeId },
   /** `hasFiles` is false also for a directory that is missing or cannot be read. */
   volumeProbed: { requestId, hasFiles: flag },
+  /** No attempt that uses one of the volumes of `confirmUnused` has a process, or can get one. */
+  volumesUnused: { moveId },
+  /** With `isDone` and without `error`, the copies are verified and on disk. */
+  copyReport: {
+    moveId,
+    isDryRun: flag,
+    copiedBytes: integer(),
+    totalBytes: optional(integer()),
+    isDone: flag,
+    error: optional(text(512)),
+  },
   /**
    * The catalog revision by which the agent's proxy routes, or 0 if it has none of this epoch. Also
    * sent when `report.draining` or `report.errors` changes.

@@ -21,6 +21,7 @@ export const actorKinds = [
   'service',
   'deployment',
   'instance',
+  'move',
   'attempt',
   'health',
   'executor',

@@ -26,6 +26,8 @@ export const problemCodes = {
   CERTIFICATE_MISSING: 'An ingress host has no certificate for a domain.',
   VOLUME_LOST: 'A service has lost a volume, and waits for its owner.',
   VOLUME_FILLING: 'A volume is at least 80 % full.',
+  VOLUME_MOVE_STUCK: 'The move of a volume has made no progress for five minutes.',
+  VOLUME_MOVE_FAILED: 'The move of a volume has failed in the last hour.',
   IMAGE_DENIED: "A user's containers will not start again, for lack of the permission `docker`.",
   TASK_UNSCHEDULABLE: 'No active agent could run a waiting task, even when idle.',
   FRAMEWORK_DISCONNECTED: 'A framework has tasks, but no scheduler.',

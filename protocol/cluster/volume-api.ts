@@ -84,6 +84,21 @@ export const volumeEndpoints = {
     request: z.strictObject({ name: nameOrId, sizeMiB: sizeMiB.describe('The new size') }),
     ...change,
   }),
+  /** The reply's `move` is the move that has begun. `volume.list` shows its progress. */
+  'volume.move': defineEndpoint({
+    description:
+      'Begins to move a volume to another agent, with the volumes and instances that must stay beside it.',
+    request: z.strictObject({
+      name: nameOrId,
+      agentId: agentId.describe('The target; repeating the same request changes nothing'),
+    }),
+    ...change,
+  }),
+  'volume.cancelMove': defineEndpoint({
+    description: "Ends a volume's move, unless the target's copy counts already.",
+    request: z.strictObject({ name: nameOrId }),
+    ...change,
+  }),
   'volume.accept': defineEndpoint({
     description:
       'Lets a service continue after the loss of a volume, with the volume that has this name now.',

@@ -43,6 +43,11 @@ export function isMoveActive(move: { readonly state: MoveState } | undefined): b
   return activeMoveStates.some((state) => state === move?.state);
 }
 
+/** Whether the move has reached the states in which no task may use the volume. */
+export function stopsInstances(move: { readonly state: MoveState } | undefined): boolean {
+  return move?.state === 'stopping' || move?.state === 'copying';
+}
+
 /** Returns, for example, `to n2: copying, 1.5 GiB of 4 GiB`. */
 export function formatMove(move: VolumeMoveView): string {
   const { state, toAgentId, copiedBytes = 0, totalBytes, message } = move;

@@ -28,6 +28,7 @@ const features = {
   ingress: { since: '1.4', name: 'HTTPS for domains' },
   leaveCancellation: { since: '1.4', name: 'cancelling a leave' },
   userExpiry: { since: '1.4', name: "the expiry of removed users' records" },
+  volumeMoves: { since: '1.4', name: 'moving a volume' },
 } as const satisfies Record<string, Gate>;
 export type Feature = keyof typeof features;
 

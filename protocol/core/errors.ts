@@ -262,6 +262,7 @@ export const errorCatalogue = {
   VOLUME_IN_USE: { definite: true, meaning: 'the volume is needed by a waiting or running task' },
   VOLUME_EMPTY: { definite: true, meaning: 'the service would start without its data' },
   AGENT_HAS_VOLUMES: { definite: true, meaning: "the agent's volumes would be lost" },
+  VOLUME_NOT_MOVED: { definite: true, meaning: 'the move of a volume has not succeeded' },
   NO_SPACE_FOR_VOLUME: { definite: true, meaning: 'no agent has enough free disk for the volume' },
   NO_EXECUTOR: { definite: true, meaning: 'the executor is not running on this agent' },
   NO_AGENT: { definite: true, meaning: 'the agent is unknown' },

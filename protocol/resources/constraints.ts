@@ -45,9 +45,16 @@ export const EVERYWHERE = '*';
  * What a task needs of an agent without a written constraint: its directory, a container runtime, or
  * the permission to run its image there.
  * `prerequisite` excludes the agents that lack the one whose key is in `equals`. `separation`
- * excludes a host on which another task runs that was lost with a host (decision 158).
+ * excludes a host on which another task runs that was lost with a host (decision 158). `move` excludes
+ * every agent while one of the task's volumes moves.
  */
-export type Requirement = 'directory' | 'runtime' | 'permission' | 'prerequisite' | 'separation';
+export type Requirement =
+  | 'move'
+  | 'directory'
+  | 'runtime'
+  | 'permission'
+  | 'prerequisite'
+  | 'separation';
 
 /** Only the constraints that the master adds to a task have `requirement`. */
 export type Constraint = z.output<typeof constraint> & {

@@ -68,6 +68,8 @@ export function* listServiceProblems(
 ): Generator<Problem> {
   for (const incident of listIncidents(services, nowMs)) {
     const { cause, service, affected } = incident;
+    // Somebody has asked for the move. If it gets stuck, that is a problem of its own.
+    if (cause.kind === 'move') continue;
     // A deployment that is merely under way needs nobody, nor do those that wait for it.
     const isUnderWay = service?.condition === 'waiting' && !service.isUnschedulable;
     if (service && !isUnderWay) yield toProblem(service);
@@ -98,6 +100,7 @@ export function formatIncident({ cause: { kind, name }, service }: Incident): st
   if (kind === 'agent') return `agent ${name} is unavailable`;
   if (kind === 'engine') return `agent ${name} has no running Docker engine`;
   if (kind === 'volume') return `volume ${name} is lost or full`;
+  if (kind === 'move') return `volume ${name} is moving`;
   // The dependency has none of the conditions above, and yet its dependents wait for it.
   return service ? formatCondition(service) : `service ${name} blocks its dependents`;
 }
@@ -143,6 +146,7 @@ const PLANNED_CAUSES: readonly EndCause[] = [
   'scale',
   'stop',
   'drain',
+  'move',
   'replaced',
 ];
 const ENDS_SHOWN_MAX = 10;

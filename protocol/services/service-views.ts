@@ -81,6 +81,8 @@ export type EndCause =
   | 'agentLost'
   | 'preemption'
   | 'drain'
+  /** A volume has moved to another agent. */
+  | 'move'
   | 'update'
   | 'restart'
   | 'rollback'
@@ -166,10 +168,10 @@ export interface InstanceView {
 
 /** Something outside a service that keeps its instances or its deployment from succeeding. */
 export interface Blocker {
-  readonly kind: 'agent' | 'engine' | 'volume' | 'service';
+  readonly kind: 'agent' | 'engine' | 'volume' | 'move' | 'service';
   /**
-   * The id of an agent that is unavailable or has no Docker engine, or the name of a lost or full
-   * volume, or of a dependency.
+   * The id of an agent that is unavailable or has no Docker engine, or the name of a lost, full or
+   * moving volume, or of a dependency.
    */
   readonly name: string;
 }

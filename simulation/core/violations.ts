@@ -117,9 +117,11 @@ export type CheckerName =
   | 'service-convergence'
   /** An instance starts without the data of its index only after its owner has accepted the loss. */
   | 'volume-data-kept'
+  /** No process starts on a copy of a volume that lacks earlier writes, unless the owner accepts that. */
+  | 'volume-copy-current'
   /** A deployment succeeds only if the volumes have the size that its version asks for. */
   | 'volume-size-applied'
-  /** No two processes of a singleton, or of one volume, run at once. */
+  /** No two processes of a singleton, or of one volume and its copies, run at once. */
   | 'single-process'
   | 'liveness'
   /** An actor stopped with an exception that no fault explains, such as a failed assertion. */

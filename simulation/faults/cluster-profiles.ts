@@ -232,7 +232,7 @@ export const clusterProfiles = {
   stateful: {
     name: 'stateful',
     description:
-      'a database and a singleton lose volumes and agents, under long pauses and partitions',
+      'a database and a singleton lose volumes and agents, and volumes move, under long pauses and partitions',
     coords: [1],
     masters: 2,
     agents: 3,

@@ -46,6 +46,7 @@ const mayAccessFiles = {
     'sandbox/runs.ts',
     'sandbox/trash.ts',
     'task-files/artifact-store.ts',
+    'volume-transfer/programs.ts',
   ],
 };
 const mayConnect = {
@@ -56,6 +57,7 @@ const mayConnect = {
     'processes/exec.ts',
     'processes/input.ts',
     'task-files/client.ts',
+    'volume-transfer/programs.ts',
     'wrapper/launcher.ts',
   ],
 };

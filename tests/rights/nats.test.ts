@@ -130,6 +130,8 @@ const rows: readonly Row[] = [
   ['volume.create', 'ownerOrOperator', { name: 'more', sizeMiB: 1, owner: 'ada' }],
   ['volume.list', 'everybody', {}],
   ['volume.grow', 'ownerOrOperator', { name: 'data@ada', sizeMiB: 3 }],
+  ['volume.move', 'ownerOrOperator', { name: 'data@ada', agentId: 'a1' }],
+  ['volume.cancelMove', 'ownerOrOperator', { name: 'data@ada' }],
   ['volume.accept', 'ownerOrOperator', { name: 'data@ada' }],
   ['volume.remove', 'ownerOrOperator', { name: 'data@ada' }],
   ['cluster.state', 'everybody', {}],

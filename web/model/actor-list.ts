@@ -42,6 +42,7 @@ const kindOrder = [
   'service',
   'deployment',
   'instance',
+  'move',
   'launch',
   'task',
   'attempt',

@@ -244,6 +244,9 @@ export class Registration {
       if (!this.mayLaunch() || this.isOvertaken(message)) return false;
       this.lastLaunchRound = this.round;
     }
+    // An order from before our restart may be for volumes that we have removed since.
+    if (message.type === 'copyVolumes' && (!this.mayLaunch() || this.isOvertaken(message)))
+      return false;
     // These answer a registration, so they arrive before the leader's epoch is checkpointed.
     if (['registered', 'registerAgain', 'duplicate'].includes(message.type)) return isFromLeader;
     return message.epoch <= this.epoch;

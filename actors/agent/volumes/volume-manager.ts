@@ -11,6 +11,7 @@ import { type Attempt, getKillGraceMs, isLive } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
 import { getTaskAccount } from '../model/task.ts';
 import { SHARED_PREFIX } from './task-volumes.ts';
+import { VolumeReceiver } from './volume-receiver.ts';
 
 const MIB = 1024 * 1024;
 const POLL_MS = 5_000;
@@ -31,6 +32,7 @@ export interface VolumeManagerDeps {
 }
 
 export class VolumeManager {
+  readonly receiver: VolumeReceiver;
   private readonly deps: VolumeManagerDeps;
   private readonly users = new Set<Attempt>();
   private readonly removing = new Set<string>();
@@ -50,6 +52,7 @@ export class VolumeManager {
 
   constructor(deps: VolumeManagerDeps) {
     this.deps = deps;
+    this.receiver = new VolumeReceiver(deps.directories);
   }
 
   readonly getPath = (id: string): string => this.deps.directories?.getPath(id) ?? '';
@@ -126,13 +129,18 @@ export class VolumeManager {
     return getVolumeIds([attempt]).some((id) => used.includes(id));
   }
 
+  /** Whether an attempt with the volume has not ended, even one that the master has given up. */
+  isUsed(id: string): boolean {
+    return getVolumeIds([...this.users].filter(isLive)).includes(id);
+  }
+
   /**
-   * `removed` is not called on a failure, or while an abandoned attempt still uses the volume. The
-   * master retries.
+   * `removed` is not called on a failure, or while an abandoned attempt or a copy still uses the
+   * volume. The master retries.
    */
   remove(id: string, removed?: () => void): void {
     const { directories, log } = this.deps;
-    if (this.removing.has(id) || getVolumeIds([...this.users].filter(isLive)).includes(id)) return;
+    if (this.removing.has(id) || this.isUsed(id) || !this.receiver.release(id)) return;
     this.removing.add(id);
     this.bytesSeen.delete(id);
     this.usageMiB.delete(id);

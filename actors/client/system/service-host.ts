@@ -8,7 +8,7 @@
 
 import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts';
 import type { Account } from '#protocol/auth/accounts.ts';
-import type { VolumeView } from '#protocol/cluster/volume-api.ts';
+import type { VolumeMoveView, VolumeView } from '#protocol/cluster/volume-api.ts';
 import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import type { Constraint, ImageConstraint, Requirement } from '#protocol/resources/constraints.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
@@ -62,13 +62,35 @@ export interface VolumeSize {
   readonly sizeMiB: number;
 }
 
+export interface ExistingVolume extends Pick<VolumeView, 'sizeMiB' | 'application'> {
+  /** Where its next task will run. Once a move stops the instances, that is the move's target. */
+  readonly agentId: string;
+  /** The agent whose copy counts. */
+  readonly currentAgentId: string;
+  /** Its current or last move. */
+  readonly move?: Pick<VolumeMoveView, 'state'> | undefined;
+}
+
+/** Volumes of one owner that move together. */
+export interface MovingVolumes extends Pick<VolumeMoveView, 'fromAgentId' | 'toAgentId'> {
+  readonly names: readonly string[];
+  readonly owner: string;
+}
+
+/** What a move waits for, or with `hasFailed`, why it must end. */
+export interface MoveObstacle {
+  readonly message: string;
+  readonly hasFailed: boolean;
+}
+
 /** The volumes that users and their services have created. */
 export interface ServiceVolumes {
   /** Returns undefined if the owner has no such volume. */
-  find(
-    name: string,
-    owner: string,
-  ): Pick<VolumeView, 'agentId' | 'sizeMiB' | 'application'> | undefined;
+  find(name: string, owner: string): ExistingVolume | undefined;
+  /** Whether any volume is moving. */
+  hasMoves(): boolean;
+  /** Returns a number that changes when a move begins or changes its state. */
+  getMovesVersion(): number;
   /** Returns the existing and the lost volumes with these names. */
   list(names: readonly string[], owner: string): VolumeView[];
   /** Returns the cause and the remedy if a volume of this name is lost, and the loss not accepted. */
@@ -198,6 +220,14 @@ export interface ServiceListener extends PlaceListener {
   listClaims(volume: string, owner: string): readonly VolumeClaim[];
   /** Returns whether the services that name the volume may run on the agent, for each agent. */
   createVolumeFilter(volume: string, owner: string): (agentId: string) => boolean;
+  /** Returns the move's volumes, and the others on its source that must stay beside them. */
+  listTiedVolumes(move: MovingVolumes): readonly string[];
+  /** Returns the cause and the remedy if a service could not run on the target, which must be open. */
+  findMoveRefusal(move: MovingVolumes): string | undefined;
+  /** Prepares the open target. Call it until it returns undefined: the instances could then start there. */
+  prepareMove(move: MovingVolumes): MoveObstacle | undefined;
+  /** Returns a reason while a running service has not yet served with a volume on the target. */
+  explainUnserved(move: MovingVolumes): string | undefined;
   /** Returns the agents that must return, or be marked as gone, before a service can continue. */
   listAwaitedAgents(): readonly string[];
   /** Returns the names of the services that have an instance on the agent, or wait for it. */

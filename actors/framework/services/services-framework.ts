@@ -11,6 +11,7 @@ import type { Problem } from '#protocol/cluster/problems.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type {
   KeptAllocation,
+  MovingVolumes,
   ServiceListener,
   VolumeClaim,
 } from '../../client/system/service-host.ts';
@@ -38,6 +39,12 @@ import {
 } from './model/records.ts';
 import { recordFetchReply } from './needs/image-fetches.ts';
 import { listClaims } from './needs/volumes.ts';
+import {
+  explainUnserved,
+  findMoveRefusal,
+  listTiedVolumes,
+  prepareMove,
+} from './placement/move-target.ts';
 import { listAwaitedAgents } from './placement/waits.ts';
 import { Reconciler } from './rollout/reconciler.ts';
 import { createVolumeFilter } from './rollout/volume-restore.ts';
@@ -185,6 +192,27 @@ export class ServicesFramework implements ServiceListener {
 
   createVolumeFilter(volume: string, owner: string): (agentId: string) => boolean {
     return createVolumeFilter(this.deps, volume, owner);
+  }
+
+  listTiedVolumes(move: MovingVolumes) {
+    return listTiedVolumes(this.deps, move);
+  }
+
+  findMoveRefusal(move: MovingVolumes) {
+    return findMoveRefusal(this.deps, move);
+  }
+
+  prepareMove(move: MovingVolumes) {
+    return prepareMove(this.deps, move);
+  }
+
+  explainUnserved(move: MovingVolumes) {
+    return explainUnserved(this.deps, move);
+  }
+
+  /** A move of volumes has changed its state, so instances may have to stop or start. */
+  onMovesChanged(): void {
+    for (const service of this.store.services.values()) this.store.changed.add(service);
   }
 
   listAwaitedAgents(): string[] {

@@ -96,6 +96,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   readonly health: HistoryHealth;
 
   private readonly historyMs: number;
+  private readonly serviceVolumes: BundledDeps['serviceHost']['volumes'];
+  private movesVersion = 0;
 
   constructor(
     deps: BundledDeps,
@@ -162,6 +164,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.attempts = new AttemptController({ ...attemptDeps, secondTries: this.secondTries });
     const readerDeps = { client: deps.client, skipRecord: deps.skipRecord, clock, log };
     this.recovery = new TaskRecovery({ ...readerDeps, cache: deps.memory }, listBuckets);
+    this.serviceVolumes = deps.serviceHost.volumes;
     this.admission = new Admission(deps, taskStore);
     const { admission, lifecycle } = this;
     const submitDeps = { ...deps, ...deps.ports, admission, taskStore, lifecycle };
@@ -311,6 +314,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
 
   beforeWrites(): void {
     this.notifications.submitSenders();
+    this.observeMoves();
     this.services.reconcile();
     this.imageTasks.updateRequests(this.requests);
     this.requests.flush();
@@ -369,6 +373,16 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
 
   pastAllocations() {
     return listPastAllocations(this.taskStore.ended());
+  }
+
+  /** A request names the agent of its task's volumes, or none while they move. */
+  private observeMoves(): void {
+    const version = this.serviceVolumes.getMovesVersion();
+    if (version === this.movesVersion) return;
+    this.movesVersion = version;
+    this.services.onMovesChanged();
+    for (const task of this.taskStore.all())
+      if (task.request.volumes && hasRequest(task)) this.requests.enqueue(task);
   }
 
   taskWithVolume(name: string, user: string): string | undefined {

@@ -27,6 +27,7 @@ import type { EventBus } from '../state/event-bus.ts';
 import type { LeaderStatus } from '../state/leader-status.ts';
 import type { MaintenanceStore } from '../state/maintenance.ts';
 import type { MaintenanceSchedule } from '../state/maintenance-schedule.ts';
+import type { VolumeMover } from '../volumes/mover.ts';
 import type { VolumeManager } from '../volumes/volume-manager.ts';
 import type { CatalogPublisher } from './catalog-publisher.ts';
 import type { DuplicateDetector } from './duplicates.ts';
@@ -54,6 +55,7 @@ export interface AgentInboxDeps {
   readonly directories: DirectoryProber;
   readonly executors: ExecutorManager;
   readonly volumes: VolumeManager;
+  readonly mover: VolumeMover;
   readonly catalog: CatalogPublisher;
   readonly schedule: MaintenanceSchedule;
   readonly eventBus: EventBus;
@@ -192,6 +194,8 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
       if (launch?.amendment?.revision === revision) launch.confirmedRevision = revision;
     },
     volumeRemoved: ({ agentId, volumeId }) => deps.volumes.onDirectoryRemoved(agentId, volumeId),
+    volumesUnused: (message) => deps.mover.onUnused(message),
+    copyReport: (message) => deps.mover.onCopyReport(message),
     catalogApplied: (message, agent) => {
       if (message.epoch === ours) deps.catalog.onApplied(agent, message);
     },

@@ -77,12 +77,15 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   }
 
   request(requests: readonly PlacementRequest[], withdrawn: readonly TaskId[]): void {
-    const { calls, allocator } = this.kernel;
+    const { calls, allocator, volumes } = this.kernel;
     for (const id of withdrawn) calls.withdraw(this.framework, id as string as RequestId);
     for (const task of requests) {
       const id = task.id as string as RequestId;
-      const request = calls.createRequest(this.framework, id, task.requested, task);
+      let request = calls.createRequest(this.framework, id, task.requested, task);
       const placeId = allocator.instances.listener?.findPlaceId(id);
+      const names = task.requested.volumes;
+      const hold = names && volumes.findHold(names, request.user, placeId !== undefined);
+      if (hold) request = { ...request, constraints: [hold, ...request.constraints] };
       const instance = placeId === undefined ? undefined : { placeId, isTask: true };
       calls.enqueue(
         this.framework,

@@ -55,6 +55,7 @@ export function tickKernel(kernel: Kernel): void {
   kernel.revocableOffers.rescindExcess();
   kernel.revocableLaunches.enforceLimits();
   kernel.volumes.tick();
+  kernel.mover.tick();
   kernel.catalog.tick();
   kernel.statuses.tick();
   kernel.relay.tick();

@@ -86,6 +86,8 @@ import { LaunchZnodes } from '../state/launch-znodes.ts';
 import { type LeaderLease, LeaderStatus } from '../state/leader-status.ts';
 import { MaintenanceStore } from '../state/maintenance.ts';
 import { MaintenanceSchedule } from '../state/maintenance-schedule.ts';
+import { MoveStore } from '../volumes/move-store.ts';
+import { VolumeMover } from '../volumes/mover.ts';
 import { VolumeController } from '../volumes/volume-controller.ts';
 import { VolumeManager } from '../volumes/volume-manager.ts';
 
@@ -209,6 +211,8 @@ export function addOfferLayer(below: ReturnType<typeof addStateLayer>) {
   const offers = new OfferManager(below);
   const offerBackoff = new OfferBackoff(below);
   const optimisticOffers = new OptimisticOffers({ ...below, offers });
+  const volumes = new VolumeManager(below);
+  const moves = new MoveStore({ ...below, volumes });
   return {
     ...below,
     offers,
@@ -217,7 +221,9 @@ export function addOfferLayer(below: ReturnType<typeof addStateLayer>) {
     revocableOffers: new RevocableOffers({ ...below, offers }),
     offerTimeouts: new OfferTimeouts({ ...below, offers, offerBackoff, optimisticOffers }),
     inverseOffers: new InverseOfferManager({ ...below, offers }, below.settings),
-    volumes: new VolumeManager(below),
+    volumes,
+    moves,
+    mover: new VolumeMover({ ...below, volumes, moves }),
   };
 }
 

@@ -356,6 +356,7 @@ export class Leadership implements ServingLeadership {
     kernel.hosts.begin();
     kernel.hostReports.begin();
     kernel.hostFailures.begin();
+    kernel.moves.begin();
     adoptInstances(kernel, this.bundledOwner.framework.id);
     kernel.clusterMetrics.addPastAllocations(this.bundled.pastAllocations());
     kernel.eventBus.recoveryMs = kernel.clock.wallMs() - this.sinceMs;
@@ -375,10 +376,12 @@ export class Leadership implements ServingLeadership {
     this.deps.master.onRecovered();
   }
 
-  /** Whether there is no launch, no pending task and no external framework. */
+  /** Whether there is no launch, no move, no pending task and no external framework. */
   private isIdle(): boolean {
-    const { launches, frameworkStore } = this.kernel;
-    return launches.size === 0 && !this.bundled.hasLiveTasks() && frameworkStore.size === 1;
+    const { launches, frameworkStore, moves } = this.kernel;
+    return (
+      launches.size + moves.size === 0 && !this.bundled.hasLiveTasks() && frameworkStore.size === 1
+    );
   }
 
   private scheduleTick(isIdle = this.isIdle()): void {

@@ -37,6 +37,7 @@ export function addKernelSources(
   const { skipped, duplicates, volumeController } = kernel;
   for (const source of [skipped, tasks, new MissingRoutes(kernel), duplicates, volumeController])
     kernel.problems.add(() => source.listProblems());
+  kernel.problems.add(() => kernel.mover.listProblems());
   kernel.problems.add(function* () {
     const hosts = kernel.hosts.list();
     const reports = { hosts, agents: kernel.agents.listImpairedViews() };

@@ -19,6 +19,7 @@ import { explainAbsentAgents } from '../scheduling/placement/absent-agents.ts';
 import { Constraints, getAttribute } from '../scheduling/placement/constraints.ts';
 import { createShortfallFinder } from '../scheduling/placement/reasons.ts';
 import { acceptsTasks } from '../state/maintenance.ts';
+import { getNextAgentId } from '../volumes/volume-manager.ts';
 import { KernelPlaces } from './service-places.ts';
 
 /** A restarted agent may register before it has noticed which of its processes are gone. */
@@ -119,6 +120,7 @@ export function createServiceHost(
 
 function createServiceVolumes({
   volumes,
+  moves,
   volumeController,
   ledger,
   users,
@@ -126,7 +128,12 @@ function createServiceVolumes({
   const toGrowths = (sizes: readonly VolumeSize[], owner: string) =>
     sizes.map(({ name, sizeMiB }) => ({ volume: volumes.findNamed(name, owner)!, sizeMiB }));
   return {
-    find: (name, owner) => volumes.findNamed(name, owner),
+    find(name, owner) {
+      const found = volumes.findNamed(name, owner);
+      return found && { ...found, agentId: getNextAgentId(found), currentAgentId: found.agentId };
+    },
+    hasMoves: () => moves.size > 0,
+    getMovesVersion: () => moves.version,
     list: (names, owner) => volumeController.listNamed(names, owner),
     explainLoss(name, owner) {
       const lost = ledger.reservations.getLostVolume(qualifyName(name, owner));

@@ -31,6 +31,7 @@ import {
   type MaintenanceStore,
   toDrainView,
 } from '../state/maintenance.ts';
+import type { VolumeMover } from '../volumes/mover.ts';
 import type { VolumeManager } from '../volumes/volume-manager.ts';
 import { LeavingHosts } from './leaving-hosts.ts';
 
@@ -49,6 +50,7 @@ export interface AgentControllerDeps {
   readonly messenger: AgentMessenger;
   readonly ledger: Ledger;
   readonly volumes: VolumeManager;
+  readonly mover: VolumeMover;
   readonly catalog: Pick<CatalogPublisher, 'listener'>;
   readonly offers: Pick<OfferManager, 'rescindOfAgent'>;
   readonly afterCommit: (effect: () => void) => void;
@@ -153,6 +155,7 @@ export class AgentController {
       const claims = volumes.listClaims(volume).map(({ service }) => service);
       return { name: parseQualifiedName(volume.name).name, owner: volume.owner, services: claims };
     });
+    this.deps.mover.onAgentGone(agentId);
     if (agent !== undefined) this.evict(agent, `agent ${agentId} was marked as gone`);
     // Must come last: the ledger needs the reservations to find the agent allocations that it
     // closes.

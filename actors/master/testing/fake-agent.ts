@@ -26,6 +26,7 @@ import type { Resources, StandardResources } from '#protocol/resources/resources
 import type { CatalogEntry, ProxyReport } from '#protocol/services/catalog.ts';
 import { isFinal, type TaskReason } from '#protocol/tasks/task-states.ts';
 import type { Ports } from '../../ports/actor.ts';
+import type { CopyProgress } from '../../ports/volume-directories.ts';
 import { FakeEngine } from '../../testing/fake-engine.ts';
 
 const subjects = createSubjects('mz');
@@ -56,6 +57,11 @@ export class FakeAgent {
   /** The sizes in the last ping, and the usage to report. */
   volumeSizesMiB: Readonly<Record<string, number>> | undefined;
   volumeUsageMiB: Record<string, number> | undefined;
+  /** What the agent reports for each order to copy volumes. */
+  copyProgress: (order: MasterMessages['copyVolumes']) => CopyProgress = () => ({
+    copiedBytes: 0,
+    isDone: true,
+  });
   readonly abandoned: AttemptId[] = [];
   epoch = 0 as Epoch;
   master: MasterId | undefined;
@@ -248,6 +254,18 @@ export class FakeAgent {
         this.removedVolumes.push(message.volumeId);
         this.send({ type: 'volumeRemoved', volumeId: message.volumeId });
         return;
+      case 'confirmUnused': {
+        const live = [...this.attempts.values()].filter(({ state }) => !isFinal(state));
+        const used = live.flatMap((attempt) => attempt.message.volumes ?? []);
+        if (!used.some(({ id }) => message.volumeIds.includes(id)))
+          this.send({ type: 'volumesUnused', moveId: message.moveId });
+        return;
+      }
+      case 'copyVolumes': {
+        const { moveId, isDryRun } = message;
+        this.send({ type: 'copyReport', moveId, isDryRun, ...this.copyProgress(message) });
+        return;
+      }
       case 'abandon':
         this.abandon(message.attemptId);
         return;

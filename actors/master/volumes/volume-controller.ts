@@ -25,6 +25,7 @@ import {
 } from '../scheduling/ledger/reservations.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import { describeLoss, refuseEmpty } from './lost-volumes.ts';
+import type { MoveStore } from './move-store.ts';
 import type { VolumeManager } from './volume-manager.ts';
 
 export interface VolumeControllerDeps {
@@ -34,6 +35,7 @@ export interface VolumeControllerDeps {
   readonly volumes: VolumeManager;
   readonly users: Pick<UserStore, 'maySubmitSomewhere' | 'has' | 'getHolder' | 'isEmpty'>;
   readonly relay: Pick<AgentRelay, 'probeVolume'>;
+  readonly moves: MoveStore;
 }
 
 interface Growth {
@@ -165,6 +167,7 @@ export class VolumeController {
     const free = this.countFreeDisk();
     for (const { volume, sizeMiB } of growths) {
       const { agentId } = volume;
+      if (sizeMiB !== volume.sizeMiB) this.requireNotMoving(volume);
       if (sizeMiB === volume.sizeMiB || sizeMiB === UNLIMITED_SIZE) continue;
       const subject = `the volume ${parseQualifiedName(volume.name).name}`;
       if (sizeMiB < volume.sizeMiB)
@@ -254,6 +257,7 @@ export class VolumeController {
   ): VolumeView {
     const { ledger, agents, offers, volumes } = this.deps;
     const volume = this.resolveManaged(name, caller, true);
+    this.requireNotMoving(volume);
     const isNamed = volume.role === DEFAULT_ROLE;
     const view = this.toView(volume);
     const claims = volumes.listClaims(volume).filter(({ isWanted }) => isWanted);
@@ -288,8 +292,16 @@ export class VolumeController {
     return view;
   }
 
+  private requireNotMoving({ name, move }: Volume): void {
+    if (this.deps.moves.get(move?.id) === undefined) return;
+    throw new MesozooError(
+      'VOLUME_IN_USE',
+      `the volume ${parseQualifiedName(name).name} is moving: wait for the move, or cancel it`,
+    );
+  }
+
   /** Throws NO_VOLUME or NOT_ALLOWED. */
-  private resolveManaged(name: string, caller: Caller, mayBeLost = false): Volume | LostVolume {
+  resolveManaged(name: string, caller: Caller, mayBeLost = false): Volume | LostVolume {
     const volume = this.resolve(name, caller, mayBeLost);
     // A user's volume belongs to no role, so managing the default role is not enough.
     if (volume.role === DEFAULT_ROLE && volume.owner !== caller.name && !caller.may('operate'))
@@ -355,7 +367,7 @@ export class VolumeController {
   }
 
   /** Returns the free MiB of each agent that takes tasks. Disk that is only offered counts as free. */
-  private countFreeDisk(): ReadonlyMap<AgentId, number> {
+  countFreeDisk(): ReadonlyMap<AgentId, number> {
     const { ledger, offers } = this.deps;
     const free = new Map(Array.from(ledger.openAgents(), (pool) => [pool, pool.free.disk]));
     for (const { allocations } of offers.all())
@@ -392,7 +404,7 @@ export class VolumeController {
     });
   }
 
-  private toView(volume: Volume, users = this.findUsers([volume.agentId])): VolumeView {
+  toView(volume: Volume, users = this.findUsers([volume.agentId])): VolumeView {
     const { agents, ledger } = this.deps;
     const { id, name, owner, application, role, agentId, hostname, sizeMiB, createdAtMs } = volume;
     const ownName = parseQualifiedName(name).name;
@@ -404,7 +416,8 @@ export class VolumeController {
     const use = users.has(id) ? 'used' : 'free';
     const usedMiB = agents.get(agentId)?.volumeUsageMiB?.[id];
     const state = agents.isActive(agentId) ? use : 'away';
-    return { ...view, ...(usedMiB !== undefined && { usedMiB }), state };
+    const move = this.deps.moves.getView(volume);
+    return { ...view, ...(usedMiB !== undefined && { usedMiB }), state, ...(move && { move }) };
   }
 }
 

@@ -9,6 +9,7 @@ import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { LaunchVolume, StatusUpdate } from '#protocol/agents/messages.ts';
 import { parseQualifiedName, qualifyName } from '#protocol/auth/owned-names.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
+import { stopsInstances } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -92,11 +93,10 @@ export class VolumeManager {
 
   /** The disk must be unallocated, and the agent registered. */
   create(agentId: AgentId, reservation: Reservation, owner: string, application?: string): Volume {
-    const { ledger, agents, random, clock, log } = this.deps;
+    const { ledger, agents, clock, log } = this.deps;
     const { persistence, sizeMiB } = reservation.volume!;
-    const readable = persistence.id.replace(/[^A-Za-z0-9]+/g, '_').slice(0, 63);
     const volume = {
-      id: `${readable}-${Buffer.from(random.bytes(8)).toString('hex')}`,
+      id: this.generateId(persistence.id),
       name: persistence.id,
       owner,
       application,
@@ -112,12 +112,23 @@ export class VolumeManager {
     return volume;
   }
 
+  generateId(storedName: string): string {
+    const readable = storedName.replace(/[^A-Za-z0-9]+/g, '_').slice(0, 63);
+    return `${readable}-${Buffer.from(this.deps.random.bytes(8)).toString('hex')}`;
+  }
+
   /** The volume must not be in use. */
   destroy(volume: Volume): void {
     const { ledger, log } = this.deps;
     const { agentId, id } = volume;
     ledger.rearrange(agentId, () => ledger.reservations.destroyVolume(volume));
     log.info('volume is destroyed', { volumeId: id, agentId });
+    this.removeDirectory(agentId, id);
+  }
+
+  /** No volume may have this id any more. The order is repeated until the agent confirms it. */
+  removeDirectory(agentId: AgentId, id: string): void {
+    this.deps.ledger.reservations.addDestroyed(agentId, id);
     this.sendRemoval(agentId, id);
   }
 
@@ -167,7 +178,7 @@ export class VolumeManager {
   markLost(volume: Volume, cause: LostVolume['cause']): void {
     const { ledger, log } = this.deps;
     if (this.listClaims(volume).length === 0) return;
-    ledger.reservations.addLostVolume({ ...volume, cause });
+    ledger.reservations.addLostVolume({ ...volume, cause, move: undefined });
     log.warn('volume of a service is lost', { volumeId: volume.id, cause });
   }
 
@@ -226,10 +237,25 @@ export class VolumeManager {
    */
   buildConstraints(names: readonly string[], owner: string): Constraint[] {
     return names.flatMap((name) => {
-      const equals = this.findNamed(name, owner)?.agentId;
+      const volume = this.findNamed(name, owner);
+      const equals = volume && getNextAgentId(volume);
       const because = `it does not have the volume ${name}`;
       return equals === undefined ? [] : [{ attribute: 'agentId', equals, because }];
     });
+  }
+
+  /**
+   * Keeps a task from starting while one of its volumes moves. A service's task may still start while
+   * the move waits for batch tasks, which can take hours.
+   */
+  findHold(names: readonly string[], owner: string, isOfService: boolean): Constraint | undefined {
+    const name = names.find((one) => {
+      const { move } = this.findNamed(one, owner) ?? {};
+      return stopsInstances(move) || (move?.state === 'preparing' && !isOfService);
+    });
+    if (name === undefined) return undefined;
+    const because = `the task waits for the move of the volume ${name}`;
+    return { attribute: 'agentId', exists: false, requirement: 'move', because };
   }
 
   /** Returns an error message if the task cannot use its volumes on this agent. */
@@ -240,6 +266,7 @@ export class VolumeManager {
       const volume = this.find(agentId, role, storedName);
       if (volume === undefined)
         return `there is no volume "${name}" on the agent ${agentId}: create it first`;
+      if (stopsInstances(volume.move)) return `the volume "${name}" is moving: try again later`;
       if (!mayManage(this.deps.users.onBehalfOf(owner), volume.owner, role))
         return `the volume "${name}" belongs to ${volume.owner}`;
     }
@@ -279,6 +306,14 @@ export class VolumeManager {
     if (agents.isActive(agentId))
       writes.afterCommit(() => messenger.send(agentId, { type: 'removeVolume', volumeId }));
   }
+}
+
+/**
+ * Returns where the volume's next task will run. Once a move stops the instances, that is its target,
+ * so that they keep room there while the data is copied.
+ */
+export function getNextAgentId({ agentId, move }: Volume): AgentId {
+  return stopsInstances(move) ? move!.toAgentId : agentId;
 }
 
 function listRequestedVolumes({ resources, volumes = [] }: VolumeUser, owner: string) {

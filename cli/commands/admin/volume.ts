@@ -1,5 +1,5 @@
 /**
- * `mesozoo volume create|ls|grow|fill|accept|rm`: manages persistent volumes, which are directories on an agent that
+ * `mesozoo volume create|ls|grow|move|fill|accept|rm`: manages persistent volumes, which are directories on an agent that
  * outlive tasks.
  */
 
@@ -19,6 +19,7 @@ import { formatDeletion, formatVolumesTable } from '../../format/volumes.ts';
 import { listVolumes } from '../../services/volumes.ts';
 import { runSession } from '../../tasks/attached/session.ts';
 import { reportTaskEnd, taskToExitCode } from '../../tasks/task-end.ts';
+import { addMove } from './volume-move.ts';
 
 const VOLUME_ARGUMENT = "volume name (NAME@USER for another user's) or id";
 
@@ -39,6 +40,7 @@ Examples:
   addList(volume, deps);
   addGrow(volume, deps);
   addFill(volume, deps);
+  addMove(volume, deps, VOLUME_ARGUMENT);
   addAccept(volume, deps);
   addRemove(volume, deps);
 }

@@ -83,7 +83,9 @@ export type Granted =
       readonly user?: string | undefined;
       readonly isUid?: true | undefined;
     })
-  | { readonly to: 'artifacts'; readonly submission: string };
+  | { readonly to: 'artifacts'; readonly submission: string }
+  /** For the target of a move. */
+  | { readonly to: 'volumes'; readonly ids: readonly string[] };
 
 /** The location and owner of an attempt's files. */
 export interface AttemptLocation {
@@ -107,6 +109,7 @@ const path = z
   .regex(/^[^\0]*$/, 'a path without NUL');
 const natural = z.int().min(0);
 const range = { offset: natural.default(0), length: z.int().min(1).default(limits.fileChunkBytes) };
+const volumeTransfer = { id: z.string(), transferId: z.uuid() };
 
 export const fileRequest = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('locate'), grant }),
@@ -127,6 +130,9 @@ export const fileRequest = z.discriminatedUnion('do', [
     ...range,
     sha256: z.string().regex(/^[0-9a-f]{64}$/),
   }),
+  // So are those for a moving volume. The target chooses `transferId`, and the first one begins it.
+  z.strictObject({ do: z.literal('inspectVolume'), grant, ...volumeTransfer }),
+  z.strictObject({ do: z.literal('readVolume'), grant, ...volumeTransfer, offset: natural }),
 ]);
 type WithoutGrant<Request> = Request extends unknown ? Omit<Request, 'grant'> : never;
 export type FileRequestBody = WithoutGrant<z.input<typeof fileRequest>>;
@@ -176,6 +182,20 @@ export interface ArtifactFile {
   readonly sha256: string;
 }
 
+/** What the target of a move must know about a volume's directory. */
+export interface VolumeContent {
+  /** Its disk usage. */
+  readonly bytes: number;
+  /** An image has chosen its owners, and only the agent can reach it (decision 128). */
+  readonly isClosed: boolean;
+  /** It is closed, or has files of several owners, or files that their owner cannot read. */
+  readonly needsRoot: boolean;
+  /** The directory's owner: a name, or a uid that has none. */
+  readonly account: AccountId;
+  /** That is the account of the source's agent. */
+  readonly isOfAgent: boolean;
+}
+
 export interface FileReplies {
   /**
    * `url` is absent if the agent has no HTTP port. `fingerprint` is the SHA-256 digest (`AB:CD:…`) of
@@ -189,4 +209,10 @@ export interface FileReplies {
   /** Sorted by index. */
   listArtifacts: { sets: ArtifactSet[]; more: boolean };
   readArtifact: FileChunk;
+  /** `content` is absent if the volume has no directory. */
+  inspectVolume: { content?: VolumeContent | undefined };
+  /** A part of a tar archive. The last one has the SHA-256 of the archive, and of a list of its files. */
+  readVolume: Pick<FileChunk, 'data' | 'crc32'> & {
+    digests?: { archive: string; listing: string };
+  };
 }

@@ -23,6 +23,9 @@ import { removeDirectories } from './remove-directories.ts';
 import { type RunAsRoot, runOnAnyFiles } from './run-as-root.ts';
 import { type User, UserResolver } from './users.ts';
 
+/** Has a directory for each volume that is being copied to or from this agent. */
+export const MOVING_VOLUMES = '.moving';
+
 export function openVolumeDirectories(directory: string, runAsRoot?: RunAsRoot): VolumeDirectories {
   const root = resolve(directory);
   const users = new UserResolver();
@@ -59,8 +62,9 @@ export function openVolumeDirectories(directory: string, runAsRoot?: RunAsRoot):
         );
     },
     remove(id, done) {
+      const paths = [id, join(CLOSED_VOLUMES, id), join(MOVING_VOLUMES, id)];
       if (!existsSync(root)) setImmediate(done);
-      else void removeDirectories([id, join(CLOSED_VOLUMES, id)], root, runAsRoot).then(done);
+      else void removeDirectories(paths, root, runAsRoot).then(done);
     },
   };
 }

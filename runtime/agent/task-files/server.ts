@@ -25,6 +25,7 @@ import { toFileError } from '../file-readers/file-errors.ts';
 import type { ReaderPool } from '../file-readers/reader-pool.ts';
 import { locateVolume } from '../host/closed-volumes.ts';
 import type { RunAsRoot } from '../host/run-as-root.ts';
+import type { VolumeExporter } from '../volume-transfer/exporter.ts';
 import type { ArtifactStore } from './artifact-store.ts';
 import type { RevocationChecker } from './revocation-checker.ts';
 
@@ -36,6 +37,7 @@ export interface ServerDeps {
   readonly seal: Seal;
   readonly store: ArtifactStore;
   readonly readers: ReaderPool;
+  readonly exporter: VolumeExporter;
   readonly revocations: RevocationChecker;
   readonly locate: () => FileReplies['locate'];
   /** The absolute path of the directory of all volumes. */
@@ -105,7 +107,7 @@ export class FileServer {
       );
     if (request.do === 'locate') return this.deps.locate();
     // A grant names no grantee if it is for the user `local`, or for an agent that fetches
-    // artifacts.
+    // artifacts or volumes.
     const grantee = grant.to === 'attempt' ? grant.grantee : undefined;
     const { name = LOCAL_USER, allowance = 'all' } = grantee ?? {};
     requestLimit.require(this.inFlight, { name, allowance });
@@ -125,7 +127,7 @@ export class FileServer {
   }
 
   private execute(request: Request, grant: Grant, channel: Channel): Promise<object> {
-    const { store, readers, getRoots, expandPattern, runAsRoot } = this.deps;
+    const { store, readers, exporter, getRoots, expandPattern, runAsRoot } = this.deps;
     if (grant.to === 'attempt') {
       const account = decodeAccount(grant.user, grant.isUid);
       const read = readers.forAccount(account);
@@ -160,6 +162,11 @@ export class FileServer {
           request.offset,
           request.length,
         );
+    } else if (grant.to === 'volumes') {
+      if (channel === 'direct' && 'transferId' in request && grant.ids.includes(request.id))
+        return request.do === 'readVolume'
+          ? exporter.read(request.id, request.transferId, request.offset)
+          : exporter.inspect(request.id, request.transferId);
     } else if (channel === 'direct') {
       if (request.do === 'listArtifacts')
         return store.list(grant.submission, request.first, request.last);

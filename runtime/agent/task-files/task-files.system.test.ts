@@ -16,7 +16,9 @@ import { Seal } from '#actors/shared/auth/seal.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { FileRequestBody, Granted } from '#protocol/tasks/spec/task-files.ts';
+import { createLogger } from '../../basics/log.ts';
 import { type Read, ReaderPool } from '../file-readers/reader-pool.ts';
+import { VolumeExporter } from '../volume-transfer/exporter.ts';
 import { ArtifactStore } from './artifact-store.ts';
 import { requestArtifacts, withRetries } from './client.ts';
 import { fetchInputs } from './inputs.ts';
@@ -51,6 +53,7 @@ beforeEach(() => {
     revocations: new RevocationChecker(async () => ({}), console),
     locate: () => ({}),
     volumes: root,
+    exporter: new VolumeExporter({ root, log: createLogger({ level: 'silent', fields: {} }) }),
     getRoots: () => [work],
     expandPattern: (_, name) => name,
   });

@@ -41,6 +41,7 @@ import { removeDirectories } from '../host/remove-directories.ts';
 import { OutputRotator } from '../rotation/rotation.ts';
 import { adjustReserve, freeDisk } from '../sandbox/disk-reserve.ts';
 import { getWorkDirectory } from '../sandbox/layout.ts';
+import { VolumeExporter } from '../volume-transfer/exporter.ts';
 import { ArtifactStore } from './artifact-store.ts';
 import {
   type FileRequester,
@@ -136,6 +137,8 @@ export class LocalTaskFiles implements TaskFiles {
         this.requests.call('agent.request.login', { name }, { deadlineMs: LOGIN_QUERY_TIMEOUT_MS }),
       this.ports.log,
     );
+    const { runAsRoot } = this.options;
+    const volumes = resolve(this.options.data, 'volumes');
     const server = new FileServer({
       agentId,
       seal,
@@ -146,8 +149,9 @@ export class LocalTaskFiles implements TaskFiles {
         tls && url?.startsWith('http:')
           ? { url: url.replace('http', 'https'), fingerprint: tls.identity.fingerprint }
           : { url },
-      volumes: resolve(this.options.data, 'volumes'),
-      runAsRoot: this.options.runAsRoot,
+      volumes,
+      exporter: new VolumeExporter({ root: volumes, runAsRoot, log: this.ports.log }),
+      runAsRoot,
       getRoots,
       expandPattern,
     });
@@ -381,12 +385,19 @@ export class LocalTaskFiles implements TaskFiles {
     signal: AbortSignal,
   ): FileRequester {
     const source = `agent ${agentId} on ${hostname}, which stores them,`;
+    const once = this.connect(agentId, signal, source);
+    return (body) =>
+      requestArtifacts(() => once({ ...body, grant }) as Promise<never>, source, signal);
+  }
+
+  /** Returns a function that sends one request to the agent, without retries. */
+  readonly connect = (agentId: string, signal: AbortSignal, source = 'the agent') => {
     let location: FileReplies['locate'] | undefined;
-    const once = async (request: object) => {
+    return async (request: { readonly grant: string }): Promise<object> => {
       if (agentId === this.opened!.agentId) return this.opened!.server.handle(request, 'direct');
       location ??= (await this.requests.call(`task.at.files-${agentId}`, {
         do: 'locate',
-        grant,
+        grant: request.grant,
       })) as FileReplies['locate'];
       const { url, fingerprint } = location;
       if (url === undefined)
@@ -397,9 +408,7 @@ export class LocalTaskFiles implements TaskFiles {
         throw error;
       });
     };
-    return (body) =>
-      requestArtifacts(() => once({ ...body, grant }) as Promise<never>, source, signal);
-  }
+  };
 
   private readonly getRoots = ({ attemptId, directory }: AttemptLocation): readonly string[] => [
     ...(directory === undefined ? [] : [directory]),

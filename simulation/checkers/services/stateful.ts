@@ -9,6 +9,7 @@ import {
   type ServiceOracle,
 } from '../../oracles/service-oracle.ts';
 import type { VirtualProcess } from '../../processes/processes.ts';
+import type { VolumeDirectory } from '../../processes/volumes.ts';
 
 export interface StatefulDeps {
   readonly violations: Violations;
@@ -27,6 +28,7 @@ export class StatefulChecker {
   private readonly data = new Map<string, string>();
   /** The indexes whose owner has accepted the loss of that directory. */
   private readonly accepted = new Set<string>();
+  private readonly everAccepted = new Set<string>();
 
   constructor(deps: StatefulDeps, name: string) {
     this.deps = deps;
@@ -35,6 +37,7 @@ export class StatefulChecker {
 
   onLossAccepted(index: string): void {
     this.accepted.add(index);
+    this.everAccepted.add(index);
   }
 
   /** Called after each slot. A process cannot start or become ready without causing one. */
@@ -62,6 +65,7 @@ export class StatefulChecker {
         'volume-data-kept',
         `${getTaskId(process)} starts on ${directory}, although its data was in ${expected}`,
       );
+    this.checkCopy(process, earlier);
     const rival = earlier.find(
       (one) =>
         (one.endedMs ?? Number.POSITIVE_INFINITY) > process.startedMs &&
@@ -92,14 +96,45 @@ export class StatefulChecker {
       );
   }
 
-  /** Identifies the process's directory. One that was created again is another. */
-  private findDirectory({ spec, hostname, startedMs }: VirtualProcess): string | undefined {
+  /** Identifies the process's data by the directory in which it began. A move does not change that. */
+  private findDirectory(process: VirtualProcess): string | undefined {
+    let directory = this.findCopy(process);
+    while (directory?.copyOf !== undefined) directory = directory.copyOf.directory;
+    return directory?.name;
+  }
+
+  private findCopy({ spec, hostname, startedMs }: VirtualProcess): VolumeDirectory | undefined {
     const path = Object.entries(spec.env).find(([name]) => name.startsWith('MESOZOO_VOLUME_'))?.[1];
     if (path === undefined) return undefined;
     const { volumes } = this.deps.agents.find(({ name }) => name === hostname)!;
-    const creations = volumes.creationsMs.get(path.split('/').at(-1)!)!;
-    return `${hostname}:${path} (creation ${creations.filter((atMs) => atMs <= startedMs).length})`;
+    return volumes.findDirectory(path.split('/').at(-1)!, startedMs);
   }
+
+  /** Every process counts as a writer for as long as it runs. */
+  private checkCopy(process: VirtualProcess, earlier: readonly VirtualProcess[]): void {
+    const { violations, goneHosts } = this.deps;
+    const copy = this.findCopy(process);
+    // An agent may start a task that it got before it was marked as gone.
+    if (copy === undefined || goneHosts.has(process.hostname)) return;
+    const missed = earlier.find(
+      (one) =>
+        this.findDirectory(one) === this.findDirectory(process) &&
+        !hasWrites(copy, this.findCopy(one)!, one.endedMs) &&
+        !(goneHosts.has(one.hostname) && this.everAccepted.has(getIndex(process))),
+    );
+    if (missed !== undefined)
+      violations.report(
+        'volume-copy-current',
+        `${getTaskId(process)} starts on ${copy.name}, which lacks what ${getTaskId(missed)} wrote on ${missed.hostname}`,
+      );
+  }
+}
+
+/** Whether `copy` has all that was written to `written` until `untilMs`. */
+function hasWrites(copy: VolumeDirectory, written: VolumeDirectory, untilMs = Infinity): boolean {
+  if (copy === written) return true;
+  const { copyOf } = copy;
+  return !!copyOf && untilMs <= copyOf.atMs && hasWrites(copyOf.directory, written, untilMs);
 }
 
 function getIndex({ spec }: VirtualProcess): string {

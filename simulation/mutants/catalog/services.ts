@@ -141,6 +141,17 @@ export const serviceMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'volume-copied-under-writer',
+    description: 'A move copies a volume before its instance has stopped.',
+    edits: [
+      {
+        file: 'actors/master/volumes/mover.ts',
+        find: "else if (state === 'stopping') this.awaitWriters(move);",
+        replace: "else if (state === 'stopping') moves.send(move, 'WRITERS_STOPPED');",
+      },
+    ],
+  },
+  {
     name: 'lost-singleton-replaced',
     description: 'A singleton is replaced while its process may still run.',
     edits: [

@@ -1,7 +1,8 @@
 /**
- * Workload of a database with volumes and of a singleton. Their owner updates them and grows the
- * volumes, while directories are wiped and an agent is marked as gone. Both must run in the end.
+ * Workload of a database with volumes and of a singleton. Their owner updates them, and grows and moves
+ * the volumes, while directories are wiped and an agent is marked as gone. Both must run in the end.
  */
+import { isMoveActive } from '#protocol/cluster/volume-usage.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { StatefulChecker } from '../../checkers/services/stateful.ts';
 import type { SeededRandom } from '../../core/random.ts';
@@ -23,6 +24,7 @@ const GOOD = "trap '' TERM; sleep 0.1; listen; sleep 86400";
 /** Refusals that depend on the state of the agents, or that a repeated request gets. */
 const REFUSALS = [
   'BAD_REQUEST',
+  'NO_AGENT',
   'NO_CAPACITY',
   'NO_SERVICE',
   'NO_VERSION',
@@ -64,6 +66,9 @@ export class StatefulWorkload implements Workload {
       oracle.slot(slot, () => undefined);
       for (const name of NAMES) this.checkers[name].check();
     });
+    for (const { volumes } of tasks.agents)
+      volumes.findPeer = (agentId) =>
+        tasks.agents.find(({ process }) => process.actor?.agentId === agentId)?.volumes;
     for (const name of NAMES) this.apply(name, GOOD);
     this.actLater();
   }
@@ -92,7 +97,10 @@ export class StatefulWorkload implements Workload {
       this.oracle.listProcesses(name).filter(isServing).length === COUNTS[name];
     const open = this.queue.map(({ endpoint }) => `${endpoint} is not answered`);
     const down = NAMES.filter((name) => !isRunning(name)).map((name) => `${name} is not healthy`);
-    return [...open, ...down].join('; ');
+    const moving = this.oracle
+      .listVolumes('volumes')
+      .flatMap(({ name, move }) => (isMoveActive(move) ? `${name} is still ${move!.state}` : []));
+    return [...open, ...down, ...moving].join('; ');
   }
 
   check(): void {
@@ -116,12 +124,14 @@ export class StatefulWorkload implements Workload {
       grow: () => this.apply('db', GOOD, 1),
       rollback: () => this.send('service.rollback', { name, idempotencyKey: `${++this.serial}` }),
       remove: () => this.send('service.remove', { name: 'beat' }),
+      move: () => this.moveVolume(),
+      cancelMove: () => this.send('volume.cancelMove', { name: this.pickVolume() }),
       wipe: () => this.wipeDirectory(),
       gone: () => this.markGone(),
       accept: () => this.acceptLosses(),
     };
     const weights = { update: 3, grow: 2, rollback: 1, remove: 0.5, wipe: 2, gone: 0.7, accept: 2 };
-    actions[random.weighted(weights)!]();
+    actions[random.weighted({ ...weights, move: 8, cancelMove: 1.5 })!]();
   }
 
   /** With `addedMiB`, the instances keep their release. */
@@ -147,6 +157,15 @@ export class StatefulWorkload implements Workload {
         : { singleton: true }),
     };
     this.send('service.apply', spec);
+  }
+
+  private moveVolume(): void {
+    const { actor } = this.random.pick(this.tasks.agents).process;
+    if (actor) this.send('volume.move', { name: this.pickVolume(), agentId: actor.agentId });
+  }
+
+  private pickVolume(): string {
+    return this.random.pick(['db-data-0', 'db-data-1']);
   }
 
   /** The process that used the directory crashes. */

@@ -17,6 +17,7 @@ import { frameworkMachine } from '../../../machines/scheduling/framework.ts';
 import { hostMachine } from '../../../machines/scheduling/host.ts';
 import { launchMachine } from '../../../machines/scheduling/launch.ts';
 import { masterMachine } from '../../../machines/scheduling/master.ts';
+import { moveMachine } from '../../../machines/scheduling/move.ts';
 import { receiverMachine } from '../../../machines/scheduling/receiver.ts';
 import { retentionMachine } from '../../../machines/scheduling/retention.ts';
 import { taskMachine } from '../../../machines/scheduling/task.ts';
@@ -41,6 +42,7 @@ const machines: Readonly<Record<ActorKind, AnyStateMachine>> = {
   service: serviceMachine,
   deployment: deploymentMachine,
   instance: instanceMachine,
+  move: moveMachine,
   attempt: attemptMachine,
   health: healthMachine,
   executor: executorMachine,

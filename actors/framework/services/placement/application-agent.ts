@@ -237,7 +237,7 @@ function needsItsHost(service: Service): boolean {
 }
 
 /** The same path on another host would have other data. So would a volume of Docker's own. */
-function listHostNeeds(definition: Definition): string[] {
+export function listHostNeeds(definition: Definition): string[] {
   const { cwd, container } = definition.request;
   const devices = getParameterValues(container?.parameters, 'device');
   return [

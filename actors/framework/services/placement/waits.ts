@@ -24,6 +24,7 @@ import { areDependenciesPublished, explainUnmet, listUnmet } from '../needs/depe
 import { explainMissingImage, getImageHolders } from '../needs/image.ts';
 import { explainBrokenLink } from '../needs/links.ts';
 import { findBoundAgent } from '../needs/networks.ts';
+import { explainMove, findMovingVolume, listNetworkVolumes } from '../needs/volume-moves.ts';
 import {
   explainDrainedVolume,
   explainForeignVolume,
@@ -69,15 +70,24 @@ export function findWait(
   return undefined;
 }
 
-function findNetworkWait(deps: Deps, { definition }: NextTask) {
+function findNetworkWait(deps: Deps, { definition, owner }: NextTask) {
   const { application, networks } = definition.settings;
   if (networks === undefined) return undefined;
   const subject = `the application ${application} has private networks`;
+  const volumes = listNetworkVolumes(deps, definition);
+  const moveWait = findMoveWait(volumes, owner);
+  if (moveWait !== undefined) return moveWait;
   const agentId = findBoundAgent(deps.store, definition);
   if (agentId === undefined || deps.serviceHost.isAgentGone(agentId))
     return {
       explain: () =>
         `${subject} and needs one agent, but ${explainMissingBinding(deps, definition)}`,
+    };
+  // The volumes have moved, and the application follows once none of its tasks runs. An instance that
+  // started meanwhile would keep it from that.
+  if (volumes.length > 0 && volumes.every(({ existing }) => existing!.agentId !== agentId))
+    return {
+      explain: () => `${subject} on ${agentId}; ${explainStay(deps, definition, agentId)}`,
     };
   const returnId = findReturnAgent(deps, definition);
   if (returnId !== undefined)
@@ -119,7 +129,10 @@ function findSingletonWait({ store }: Deps, { definition: { settings }, index }:
 function findVolumeWait(deps: Deps, task: NextTask) {
   const { serviceHost } = deps;
   const { owner } = task;
-  for (const { name, scope, application, existing } of listTaskVolumes(deps, task)) {
+  const volumes = listTaskVolumes(deps, task);
+  const moveWait = findMoveWait(volumes, owner);
+  if (moveWait !== undefined) return moveWait;
+  for (const { name, scope, application, existing } of volumes) {
     if (scope !== 'external' && existing && existing.application !== application)
       return { explain: () => explainForeignVolume(name, existing.application) };
     const loss = serviceHost.volumes.explainLoss(name, owner);
@@ -130,6 +143,11 @@ function findVolumeWait(deps: Deps, task: NextTask) {
     return waitFor('agent', existing.agentId, message);
   }
   return undefined;
+}
+
+function findMoveWait(volumes: readonly InstanceVolume[], owner: string) {
+  const moving = volumes.find(explainMove);
+  return moving && waitFor('move', formatVolumeName({ ...moving, owner }), explainMove(moving)!);
 }
 
 function findImageWait(deps: Deps, task: NextTask) {
@@ -254,6 +272,8 @@ export function findBlocker(deps: Deps, service: Service, instance: Instance): B
   if (unusable !== undefined) return { kind: 'volume', name: formatVolumeName(unusable) };
   // The loss of one agent must not hide that the program crashes on the others.
   if (service.chart.value === 'crashLoop') return undefined;
+  const moving = findMovingVolume(deps, service, instance);
+  if (moving) return { kind: 'move', name: formatVolumeName({ ...moving, owner: service.owner }) };
   const agentIds = [location?.agentId ?? blocker?.name];
   if (location === undefined && (kind === 'room' || kind === 'image')) {
     agentIds.push(service.binding?.agentId, findVolumeAgent(volumes));

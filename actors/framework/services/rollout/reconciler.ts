@@ -46,6 +46,7 @@ import {
   listStoppingDependents,
 } from '../needs/dependencies.ts';
 import { findLinkedVersion, hasStaleLinks } from '../needs/links.ts';
+import { listStoppedByMove } from '../needs/volume-moves.ts';
 import { listLeavingInstances, updateBinding } from '../placement/application-agent.ts';
 import { observeImages } from '../placement/images.ts';
 import { assignAgentIndexes } from '../placement/per-agent.ts';
@@ -89,6 +90,8 @@ export class Reconciler {
     for (const instance of updateBinding(this.deps, service)) withdrawIfQueued(this.deps, instance);
     for (const instance of listLeavingInstances(this.deps, service))
       store.retireInstance(instance, explainRetirement(this.deps, service, instance));
+    for (const [instance, reason] of listStoppedByMove(this.deps, service))
+      store.retireInstance(instance, reason);
     const isPreparationTimed = advancePreparation(this.deps, service);
     service.volatile.stopsAfter = listStoppingDependents(this.deps, service);
     confirmEnds(this.deps, service);
@@ -106,6 +109,7 @@ export class Reconciler {
     // would be premature. Clearing `progress` restarts the deadline.
     if (
       isPreparationTimed ||
+      [service, ...listInstances(service)].some(awaitsMove) ||
       awaitsCompletion(this.deps, service) ||
       (isWaiting && awaitsDeployment(this.deps, service))
     )
@@ -271,6 +275,10 @@ export class Reconciler {
     else this.registry.publish(entry, buildTraefikRoute(service));
     return serviceHost.catalog.publish(entry);
   }
+}
+
+function awaitsMove({ volatile }: Service | Instance): boolean {
+  return volatile.wait?.blocker?.kind === 'move';
 }
 
 function listInState(service: Service, state: Instance['chart']['value']): Instance[] {

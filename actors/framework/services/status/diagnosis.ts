@@ -1,4 +1,5 @@
 /** Finds why a service lacks instances, so that services with one cause can share one alert. */
+import { collectDependencies } from '#protocol/services/dependency-order.ts';
 import type { Blocker, ServiceSummary } from '#protocol/services/service-views.ts';
 import {
   awaitsImage,
@@ -12,7 +13,7 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
-import { listUnmet } from '../needs/dependencies.ts';
+import { getDependencies, listUnmet } from '../needs/dependencies.ts';
 import { toPlaceDemand } from '../placement/demands.ts';
 import { collectAllowedIds, findRejection, toNextTask } from '../placement/rules.ts';
 import { findBlocker } from '../placement/waits.ts';
@@ -35,7 +36,9 @@ export function diagnose(
   const blockers = missing.flatMap((one) => findBlocker(deps, service, one) ?? []);
   const blockedBy =
     blockers.find(({ kind }) => kind === 'volume') ??
+    blockers.find(({ kind }) => kind !== 'move') ??
     blockers[0] ??
+    findMovingDependency(deps, service) ??
     service.volatile.wait?.blocker ??
     findDependency(deps, service, missing);
   if (blockedBy !== undefined) return { blockedBy };
@@ -52,6 +55,20 @@ export function diagnose(
   const demand = toPlaceDemand(deps, toNextTask(service, unplaced));
   const obstacle = deps.serviceHost.places.findObstacle(getPlaceId(service, unplaced), demand);
   return obstacle === 'size' ? { isUnschedulable: true } : {};
+}
+
+/** An instance may fail its checks, or crash, while its database is stopped for a move. */
+function findMovingDependency(deps: Deps, service: Service): Blocker | undefined {
+  const { store, serviceHost } = deps;
+  if (!serviceHost.volumes.hasMoves()) return undefined;
+  for (const name of collectDependencies(service.name, (one) => getDependencies(store, one))) {
+    const dependency = store.services.get(name);
+    if (dependency === undefined || dependency === service) continue;
+    const blockers = listInstances(dependency).map((one) => findBlocker(deps, dependency, one));
+    const move = blockers.find((blocker) => blocker?.kind === 'move');
+    if (move !== undefined) return move;
+  }
+  return undefined;
 }
 
 /** For a service that has not got far enough to wait for its dependency, or has given up. */

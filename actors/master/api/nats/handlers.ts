@@ -40,7 +40,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     ...kernel.alerts.handlers,
     ...createRoleHandlers(kernel.operators),
     ...createAgentHandlers(kernel.agentController),
-    ...createVolumeHandlers(kernel.volumeController, tasks),
+    ...createVolumeHandlers(kernel, tasks),
     ...createUserHandlers(kernel.users, kernel.audit),
     'framework.call': createFrameworkCallHandler(kernel),
     'task.stats': (request) =>

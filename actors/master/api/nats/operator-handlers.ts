@@ -11,7 +11,7 @@ import type { AgentController } from '../../operators/agent-controller.ts';
 import type { Operators } from '../../operators/operators.ts';
 import { describeIgnored } from '../../operators/role-settings.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
-import type { VolumeController } from '../../volumes/volume-controller.ts';
+import { cancelMove, type MoveRequestDeps, startMove } from '../../volumes/move-requests.ts';
 
 export function createRoleHandlers({
   roles,
@@ -71,14 +71,17 @@ export function createAgentHandlers(
 }
 
 export function createVolumeHandlers(
-  volumes: VolumeController,
+  deps: MoveRequestDeps,
   tasks: BundledFramework,
 ): EndpointHandlers<EndpointsIn<'volume'>> {
+  const volumes = deps.volumeController;
   return {
     'volume.create': (request, caller) => volumes.create(request, caller),
     'volume.list': (request) => volumes.list(request),
     'volume.grow': (request, caller) => volumes.grow(request, caller),
     'volume.accept': { handle: (request, context) => volumes.accept(request, context) },
+    'volume.move': (request, caller) => startMove(deps, request, caller),
+    'volume.cancelMove': (request, caller) => cancelMove(deps, request, caller),
     'volume.remove': (request, caller) => volumes.remove(request, caller, tasks),
   };
 }

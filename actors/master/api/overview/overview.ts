@@ -80,6 +80,7 @@ export function listUnschedulable(
   const groups = allocator.queries
     .listPendingGroups()
     .filter(({ requestClass, isForInstances }) => !isForInstances && !requestClass.isPossible)
+    .filter(({ first }) => !first!.request.constraints.some((one) => one.requirement === 'move'))
     .take(GROUPS_EXAMINED_MAX)
     .filter(
       ({ first, requestClass }) =>

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { RecordStore } from '#actors/client/system/record-store.ts';
 import type { RecordReader } from '#actors/client/tree-reader.ts';
+import { activeMoveStates, finalMoveStates } from '#protocol/cluster/volume-api.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import {
   mesosResources,
@@ -26,6 +27,21 @@ import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { subtractOrNothing } from './allocation.ts';
+
+/** A volume's current or last move (actors/master/volumes/move-store.ts). */
+const moveRecord = z.object({
+  id: z.string(),
+  state: z.enum([...activeMoveStates, ...finalMoveStates]),
+  sinceMs: z.number(),
+  fromAgentId: z.custom<AgentId>(),
+  toAgentId: z.custom<AgentId>(),
+  /** The id and host of the copy that does not count. It is on the other one of the two agents. */
+  spareId: z.string(),
+  spareHostname: z.string(),
+  /** Why the move has ended without success. */
+  message: z.string().optional(),
+});
+export type MoveRecord = z.output<typeof moveRecord>;
 
 const volume = z.object({
   /**
@@ -51,6 +67,7 @@ const volume = z.object({
   createdAtMs: z.number(),
   /** Whether a process has had the volume, so that its directory exists. A record that release 1.0 wrote lacks this. */
   wasUsed: z.boolean().optional(),
+  move: moveRecord.optional(),
 });
 export type Volume = z.output<typeof volume>;
 
@@ -76,6 +93,8 @@ export class Reservations {
   /** By name. A new volume may have the same name. */
   private readonly lost = new Map<string, LostVolume>();
   private readonly records = new RecordStore(treePaths.reservations);
+  /** The pairs of agents whose next writes must be in one multi. */
+  private readonly committedTogether: (readonly AgentId[])[] = [];
 
   /** Returns the agent's reservations, by reservation key. */
   on(agentId: AgentId): ReadonlyMap<string, Reserved> {
@@ -140,14 +159,38 @@ export class Reservations {
     const reservation = this.getReservation(gone);
     const left = this.volumesOn(agentId).filter((one) => one.id !== id);
     this.setVolumes(agentId, left);
-    this.setDestroyed(agentId, [...(this.destroyed.get(agentId) ?? []), id]);
     this.moveDisk(gone, reservation, -1);
+  }
+
+  /** Remembers the directory until its agent confirms that it is removed. */
+  addDestroyed(agentId: AgentId, id: string): void {
+    this.setDestroyed(agentId, [...(this.destroyed.get(agentId) ?? []), id]);
+    this.persist(agentId);
+  }
+
+  /** Reserves or frees disk for the second copy of a user's volume. Call it inside `Ledger.rearrange`. */
+  reserveSpare(agentId: AgentId, of: Volume, sign: 1 | -1): void {
+    this.moveDisk({ ...of, agentId }, this.getReservation(of), sign);
+  }
+
+  /** Puts a volume on the agent of its spare. Both agents keep their reservations. */
+  replaceVolume(before: Volume, after: Volume): void {
+    const left = this.volumesOn(before.agentId).filter(({ id }) => id !== before.id);
+    this.setVolumes(before.agentId, left);
+    this.setVolumes(after.agentId, [...this.volumesOn(after.agentId), after]);
+    this.persist(before.agentId);
+    this.persist(after.agentId);
+  }
+
+  /** A turn's writes may be split into several multis. A failover must not find a volume twice, or not at all. */
+  commitTogether(...agentIds: AgentId[]): void {
+    this.committedTogether.push(agentIds);
   }
 
   /** With `sizeMiB`, the caller changes the volume's reservation. */
   updateVolume(
     { agentId, id }: Volume,
-    changes: Partial<Pick<Volume, 'sizeMiB' | 'wasUsed'>>,
+    changes: Partial<Pick<Volume, 'sizeMiB' | 'wasUsed' | 'move'>>,
   ): void {
     const all = this.volumesOn(agentId).map((one) =>
       one.id === id ? { ...one, ...changes } : one,
@@ -212,7 +255,19 @@ export class Reservations {
   }
 
   takeChanges(acl: AclEntry[]): readonly WriteGroup[] {
-    return this.records.takeChanges(acl);
+    let groups = this.records.takeChanges(acl);
+    for (const agentIds of this.committedTogether.splice(0)) {
+      const paths = agentIds.map((agentId) => this.records.getPath(agentId));
+      const isJoined = (group: WriteGroup) => group.some(({ path }) => paths.includes(path));
+      // The first group may create the parent znode, so the joined one stays in front.
+      const first = groups.findIndex(isJoined);
+      const joined = groups.filter(isJoined).flat();
+      groups = groups.flatMap((group, at) => {
+        if (at === first) return [joined];
+        return isJoined(group) ? [] : [group];
+      });
+    }
+    return groups;
   }
 
   private getReservation({ agentId, role, name, sizeMiB }: Volume): Reservation {

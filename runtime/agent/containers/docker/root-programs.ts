@@ -35,7 +35,8 @@ async function run(
       NetworkMode: 'none',
       LogConfig: { Type: 'none' },
       CapDrop: ['ALL'],
-      CapAdd: ['DAC_OVERRIDE', 'FOWNER'],
+      // A copy of a volume needs the others to restore owners, setgid bits and devices.
+      CapAdd: ['DAC_OVERRIDE', 'FOWNER', ...(mayWrite ? ['CHOWN', 'FSETID', 'MKNOD'] : [])],
       Mounts: [
         ...PROGRAM_DIRECTORIES.filter(existsSync).map((path) => toBind(path, path, false)),
         toBind(directory, '/files', mayWrite),
