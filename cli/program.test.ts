@@ -70,6 +70,7 @@ describe('usage', () => {
     'service',
     'service apply',
     'config',
+    'secret',
     'config set',
   ];
   test.each([...commands, ...zk.map((name) => `zk ${name}`)])(

@@ -24,6 +24,7 @@ const commandGroups: Readonly<Record<string, CommandTable>> = {
   'Run services:': {
     service: async () => (await import('./commands/services/service.ts')).addService,
     config: async () => (await import('./commands/services/config.ts')).addConfig,
+    secret: async () => (await import('./commands/services/secret.ts')).addSecret,
   },
   'Watch tasks:': {
     ps: async () => (await import('./commands/tasks/ps.ts')).addPs,

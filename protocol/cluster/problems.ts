@@ -24,6 +24,7 @@ export const problemCodes = {
   INGRESS_MISSING: 'Services have domains, but no host runs the ingress.',
   INGRESS_FAILING: 'Caddy cannot serve on an ingress host, or an own certificate is unusable.',
   CERTIFICATE_MISSING: 'An ingress host has no certificate for a domain.',
+  SECRET_OUTDATED: 'A failed deployment has left a service with the earlier value of a secret.',
   VOLUME_LOST: 'A service has lost a volume, and waits for its owner.',
   VOLUME_FILLING: 'A volume is at least 80 % full.',
   VOLUME_MOVE_STUCK: 'The move of a volume has made no progress for five minutes.',

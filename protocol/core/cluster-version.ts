@@ -27,6 +27,7 @@ const features = {
   compactedHistory: { since: '1.4', name: 'compaction of the history' },
   ingress: { since: '1.4', name: 'HTTPS for domains' },
   leaveCancellation: { since: '1.4', name: 'cancelling a leave' },
+  namedSecrets: { since: '1.4', name: 'a named secret' },
   userExpiry: { since: '1.4', name: "the expiry of removed users' records" },
   volumeMoves: { since: '1.4', name: 'moving a volume' },
 } as const satisfies Record<string, Gate>;

@@ -279,7 +279,7 @@ export const limits = {
   ingressHosts: 5,
   /** The text of an error in the report of an ingress host. */
   ingressDetailLength: 300,
-  /** The leader holds all configuration keys in memory, and one reply lists them. */
+  /** The leader holds all configuration keys and named secrets in memory, and one reply lists them. */
   configKeys: 1000,
   /** The retained values of all keys, as JSON. The leader and every coord hold them in memory. */
   configBytesTotal: 32 * 1024 * 1024,
@@ -307,6 +307,11 @@ export const limits = {
    * All secrets of one task, as JSON. They are environment variables and are sent with each launch.
    */
   secretsBytes: 64 * 1024,
+  /** One named secret: enough for a private key with its chain of certificates. */
+  secretValueBytes: 16 * 1024,
+  /** The named secrets of one task, and their values together. Each launch carries them too. */
+  namedSecretsPerTask: 64,
+  namedSecretsBytes: 48 * 1024,
   /**
    * Distinct secret sets and their sealed size. Every master keeps all in memory and lists all ids
    * in one message.

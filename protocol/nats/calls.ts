@@ -77,6 +77,7 @@ const repeatable: {
   'role.list': true,
   'role.set': true,
   'role.shares': true,
+  'secret.list': true,
   'service.apply': true,
   'service.applyAll': true,
   'service.definition': true,
@@ -130,6 +131,7 @@ const repeatable: {
 
   'config.rollback': hasKey,
   'config.set': hasKey,
+  'secret.set': hasKey,
   'service.restart': hasKey,
   'service.rollback': hasKey,
   'task.retry': hasKey,

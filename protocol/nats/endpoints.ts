@@ -17,6 +17,7 @@ import { volumeEndpoints } from '../cluster/volume-api.ts';
 import type { EndpointDefinition, EndpointReply, EndpointRequest } from '../core/endpoint.ts';
 import { frameworkEndpoints } from '../frameworks/framework-endpoints.ts';
 import { configEndpoints } from '../services/config-api.ts';
+import { secretEndpoints } from '../services/secret-api.ts';
 import { serviceEndpoints } from '../services/service-api.ts';
 import { cronEndpoints } from '../tasks/cron-api.ts';
 import { agentInputEndpoints, taskEndpoints } from '../tasks/task-api.ts';
@@ -26,6 +27,7 @@ export const masterEndpoints = {
   ...cronEndpoints,
   ...serviceEndpoints,
   ...configEndpoints,
+  ...secretEndpoints,
   ...clusterEndpoints,
   ...agentEndpoints,
   ...overviewEndpoints,

@@ -2,6 +2,7 @@
 
 import { limits } from '../core/limits.ts';
 import { countPorts, getNetwork } from '../tasks/spec/container-request.ts';
+import { listSecretVariables } from '../tasks/spec/named-secrets.ts';
 import { configKey } from './config-api.ts';
 import { type FieldPath, getTextKind, listStrings } from './interpolation/fields.ts';
 import { explainUnsafe, listContexts } from './interpolation/shell.ts';
@@ -93,7 +94,8 @@ function explainInvalid(spec: ServiceSpec, reference: Placeholder): string | und
     case 'var':
       return 'only "mesozoo service apply" fills in variables: send the value';
     case 'secret':
-      return Object.hasOwn(spec.secrets ?? {}, reference.name)
+      return Object.hasOwn(spec.secrets ?? {}, reference.name) ||
+        listSecretVariables(spec).includes(reference.name)
         ? undefined
         : `the service has no such secret: add ${reference.name} to secrets`;
     case 'config':

@@ -15,9 +15,11 @@ import {
   serviceHealthRequest,
   serviceReadinessRequest,
 } from '../tasks/spec/health.ts';
+import { listSecretVariables } from '../tasks/spec/named-secrets.ts';
+import { sandboxPath } from '../tasks/spec/sandbox-path.ts';
 import { taskSignals } from '../tasks/spec/signals.ts';
 import { NOT_INHERITABLE, variableName } from '../tasks/spec/task-info.ts';
-import { sandboxPath, submitRequest, type TaskRequest } from '../tasks/task-request.ts';
+import { submitRequest, type TaskRequest } from '../tasks/task-request.ts';
 import { resolveAuto, type WrittenService } from './auto-values.ts';
 import { configKey } from './config-api.ts';
 import {
@@ -174,6 +176,9 @@ const fields = z.strictObject({
       'At most one process: none starts until the previous one is known to have ended, or its agent is marked as gone',
     ),
   runAs,
+  namedSecrets: taskFields.namedSecrets.describe(
+    "Secrets of `mesozoo secret`, which must belong to the service's owner, as variables or files. A new value is deployed",
+  ),
   killGraceSeconds: taskFields.killGraceSeconds
     .unwrap()
     .default(SERVICE_GRACE_SECONDS)
@@ -370,7 +375,9 @@ function* findConflicts(service: WrittenService) {
   if (update.deadlineSeconds <= update.minReadySeconds)
     yield at('must be greater than minReadySeconds', 'update', 'deadlineSeconds');
   const variables = Object.keys({ ...task.env, ...task.sealedEnv, ...task.secrets });
+  variables.push(...listSecretVariables(task));
   const paths = [
+    ...(task.namedSecrets ?? []).flatMap(({ file }) => file ?? []),
     ...(task.files ?? []).map(({ path }) => path),
     ...volumes.map(({ name, path = name }) => path),
   ];

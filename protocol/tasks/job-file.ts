@@ -26,7 +26,7 @@ export const jobSecrets = z
   .array(z.string(), { error: 'expected a list of names, as for --secret: [TOKEN, KEY=@key.pem]' })
   .default([])
   .describe(
-    "As for --secret: `NAME` reads the submitter's environment variable, `NAME=@FILE` reads a file",
+    "As for --secret: `NAME` reads the submitter's environment variable, `NAME=@FILE` reads a file, and `NAME=secret:shop/db-password` names a secret of `mesozoo secret`",
   );
 
 /** Top-level keys that are ignored, to hold YAML anchors as in Docker Compose. */

@@ -10,7 +10,9 @@ import { parseIndices } from './arrays/index-ranges.ts';
 import { countPorts, validateContainerRequest } from './spec/container-request.ts';
 import { executionFields } from './spec/execution-settings.ts';
 import { countCheckPorts, NO_NETWORK, usesNetwork } from './spec/health.ts';
+import { findSecretConflict, namedSecrets } from './spec/named-secrets.ts';
 import { text } from './spec/process-text.ts';
+import { sandboxPath } from './spec/sandbox-path.ts';
 import { artifactsRequest, outputRequest } from './spec/task-files.ts';
 import { directoryFingerprintPattern, markerFilePattern, variableName } from './spec/task-info.ts';
 import { validateLimits } from './spec/task-limits.ts';
@@ -34,22 +36,6 @@ const name = z
     'a name: letters, digits, ".", "_" and "-", at most 63',
   );
 
-/** A path in the sandbox. `stdout` and `stderr` are reserved for the task's output. */
-export const sandboxPath = z
-  .string()
-  .max(limits.pathBytes)
-  .regex(
-    /^[^/\0]+(\/[^/\0]+)*$/,
-    'a path relative to the sandbox, without a leading or trailing "/"',
-  )
-  .refine(
-    (path) => !path.split('/').some((part) => part === '.' || part === '..'),
-    'a path without "." and ".."',
-  )
-  .refine(
-    (path) => !/^std(out|err)(\/|$)/.test(path),
-    'another name: stdout and stderr are reserved',
-  );
 /**
  * The kernel's limit for one variable, so that any value in the submitter's environment is
  * accepted.
@@ -148,6 +134,11 @@ export const submitRequest = z
       .optional()
       .describe(
         "Variables whose values are stored encrypted on the masters' disks and never appear in a znode, listing or log; not compared by an idempotency key",
+      ),
+    namedSecrets: namedSecrets
+      .optional()
+      .describe(
+        "Secrets of `mesozoo secret`, which must belong to the task's owner, as variables or files. Each attempt receives the values that are current when it starts",
       ),
     cwdMarker: z
       .string()
@@ -307,6 +298,10 @@ export const submitRequest = z
   )
   .superRefine((request, context) => {
     const message = validateContainerRequest(request);
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
+  })
+  .superRefine((request, context) => {
+    const message = findSecretConflict(request);
     if (message !== undefined) context.addIssue({ code: 'custom', message });
   })
   .refine(({ gang, image, sandbox }) => !(gang?.mpi && (image !== undefined || sandbox)), {

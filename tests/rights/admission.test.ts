@@ -20,7 +20,7 @@ describe('the table of entrances', () => {
     may: (right, role) =>
       name === 'oli' || (name === 'ada' && right === 'submit' && role !== 'closed'),
   });
-  const refuse = (code: 'NOT_ALLOWED' | 'NO_VOLUME') => {
+  const refuse = (code: 'NOT_ALLOWED' | 'NO_VOLUME' | 'NO_SECRET') => {
     throw new MesozooError(code, 'refused');
   };
   const deps = {
@@ -36,7 +36,7 @@ describe('the table of entrances', () => {
   } as unknown as BundledDeps;
   const producer = { owner: 'eve', request: { queue: 'lab', artifacts: ['out'] } };
   const taskStore = { changeListeners: [], find: () => producer } as unknown as TaskStore;
-  const admission = new Admission(deps, taskStore);
+  const admission = new Admission(deps, taskStore, () => refuse('NO_SECRET'));
 
   /** Each case violates one check, or needs one default. */
   const cases: Record<Check, { fields?: object; owner?: string; caller?: string }> = {
@@ -53,6 +53,7 @@ describe('the table of entrances', () => {
     defaultTime: { fields: { queue: 'timed' } },
     defaultMemory: { fields: { queue: 'sized' } },
     volumes: { fields: { volumes: [{ name: 'data' }] } },
+    secrets: { fields: { namedSecrets: [{ name: 'token', env: 'TOKEN' }] } },
     gangSize: { fields: { gang: { ranks: 2 } } },
   };
 
@@ -75,7 +76,7 @@ describe('the table of entrances', () => {
   const skipped: Record<Entrance, string> = {
     submit: '',
     plan: 'gangSize',
-    repeat: `usableRole ${limits} volumes gangSize`,
+    repeat: `usableRole ${limits} volumes secrets gangSize`,
     retry: '',
     reopen: '',
     requeue: `${live} usableRole longestTime defaultMemory volumes gangSize`,

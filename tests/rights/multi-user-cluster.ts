@@ -128,6 +128,7 @@ export function createServiceOfAda(users: MultiUserCluster, more: object = {}) {
     update: { minReadySeconds: 1 },
     ...more,
   });
+  users.do('ada', 'secret.set', { name: 'token', value: SECRET });
   users.do('ada', 'config.set', { key: 'colour', value: 'blue' });
   for (const version of [spec, { ...spec, command: 'false', env: {} }]) {
     users.do('ada', 'service.apply', version);

@@ -54,7 +54,7 @@ const tables: Table[] = [
       users.do('ada', 'cron.add', { ...schedule(name), schedule: '@monthly', replace: true }),
   },
   {
-    what: 'configuration keys',
+    what: 'configuration keys and secrets',
     add: ask('config.set', (key) => ({ key, value: 'a' })),
     remove: (users, key) => users.do('ada', 'config.remove', { key }),
     change: (users, key) => users.do('ada', 'config.set', { key, value: 'b' }),

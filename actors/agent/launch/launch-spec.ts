@@ -86,19 +86,20 @@ export function buildLaunchSpec(task: AssignedTask, hostname: string, seal: Seal
   const { attemptId, info, gpus } = task;
   const user = getTaskAccount(task);
   const { working_directory: directory, sealed, secrets } = info.command!;
-  const secretVariables = secrets === undefined ? undefined : seal.unseal(secrets)?.variables;
+  const secretPayload = secrets === undefined ? undefined : seal.unseal(secrets);
   const payload = sealed === undefined ? undefined : seal.unseal(sealed);
+  const files = [...(payload?.files ?? []), ...(secretPayload?.files ?? [])];
   const rlimits = fromMesosRlimits(info.container?.rlimit_info?.rlimits);
   const input = getInputKind(info);
   const spec: LaunchSpec = {
     sandbox: attemptId,
     argv: buildArgv(info),
-    env: buildEnvironment(task, hostname, payload?.variables, secretVariables),
+    env: buildEnvironment(task, hostname, payload?.variables, secretPayload?.variables),
     ...(user !== undefined && { user }),
     ...(directory !== undefined && { directory }),
     ...pickProcessSettings(info.command!),
     ...(getInstance({ task }) && { graceMs: getKillGraceMs({ task }) }),
-    ...(payload !== undefined && payload.files.length > 0 && { files: decodeFiles(payload) }),
+    ...(files.length > 0 && { files: decodeFiles(files) }),
     cgroupLimits: toCgroupLimits(info),
     ...(task.revocable && { isRevocable: true }),
     ...(rlimits !== undefined && { limits: rlimits }),
@@ -132,7 +133,7 @@ export function getLimitMs({ amendment, task }: Attempt): number | undefined {
   return amendment === undefined ? getTimeoutMs(task!.info) : amendment.timeoutMs;
 }
 
-function decodeFiles({ files }: TaskPayload): NonNullable<LaunchSpec['files']> {
+function decodeFiles(files: TaskPayload['files']): NonNullable<LaunchSpec['files']> {
   return files.map(({ path, dataBase64, executable }) => ({
     path,
     bytes: Buffer.from(dataBase64, 'base64'),

@@ -85,7 +85,7 @@ export const secretsLost: Status = {
   state: 'TASK_FAILED',
   reason: 'REASON_TASK_INVALID',
   message:
-    'It never ran: no running master has its secrets. Start the master that accepted the task and retry, or submit it again',
+    'It never ran: no running master has its secrets. Start the master that accepted them and retry, or set or submit them again',
 };
 
 /** The task fails, because no other agent of this version could run it either. */

@@ -15,10 +15,11 @@ import type { Problem, ProblemSources } from '#protocol/cluster/problems.ts';
 import type { TimeLimits } from '#protocol/cluster/role-api.ts';
 import type { Feature } from '#protocol/core/cluster-version.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
-import type { AgentId, Epoch, FrameworkId } from '#protocol/core/ids.ts';
+import type { AgentId, AttemptId, Epoch, FrameworkId } from '#protocol/core/ids.ts';
 import type { FrameworkInfo } from '#protocol/frameworks/framework-api.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { NamedVolumes } from '#protocol/resources/volumes.ts';
+import type { NamedSecret } from '#protocol/tasks/spec/named-secrets.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import type { multiOperation } from '#protocol/znodes/znode-api.ts';
@@ -90,20 +91,30 @@ export interface DirectorySearch {
 /** Stores the secrets of tasks on the masters' disks. */
 export interface SecretStorage {
   /**
-   * Calls `done`, now or later, when all running masters have stored the set: with its id, or with
-   * DISK_FULL or DISK_FAILED. It is not called if the leadership ends first. Throws
-   * TOO_MANY_REQUESTS.
+   * Calls `next` with the set's id, now or later, when all running masters have stored the set.
+   * DISK_FULL, DISK_FAILED and a MesozooError of `next` are passed to `refuse`. Neither is called if
+   * the leadership ends first. Throws TOO_MANY_REQUESTS.
    */
   store(
     owner: string,
     variables: Readonly<Record<string, string>>,
-    done: (result: string | MesozooError) => void,
+    next: (id: string) => void,
+    refuse: (error: MesozooError) => void,
   ): void;
+  /** Returns undefined if this master lacks the set. */
+  read(id: string): Readonly<Record<string, string>> | undefined;
   /** Call once after recovery. Starts the garbage collection of sets that are no longer in use. */
   watchUse(inUse: SecretsInUse): void;
 }
 
+/** Where a process receives a named secret. `id` is the set that has its value as the only entry. */
+export interface SecretDelivery extends NamedSecret {
+  readonly id: string | undefined;
+}
+
 export interface SecretsInUse {
+  /** Returns the named secrets that the attempt of a submitted task is to receive now. */
+  listDeliveries(attemptId: AttemptId): readonly SecretDelivery[];
   /** Includes the sets of completed tasks that still have znodes. Visits all tasks. */
   listIds(): ReadonlySet<string>;
   /** Maps the id of each set that a live task, a schedule or a service needs to its owner. */

@@ -22,6 +22,7 @@ import type { EndpointHandlers, EndpointsIn } from '../../shared/scheduler/handl
 import { listDomainShareProblems } from './admission/domains.ts';
 import { listShareProblems } from './admission/shares.ts';
 import { createConfigHandlers } from './api/config-handlers.ts';
+import { createSecretHandlers } from './api/secret-handlers.ts';
 import { createServiceHandlers } from './api/service-handlers.ts';
 import { ServiceRegistry } from './discovery/registry.ts';
 import { IngressController } from './ingress/controller.ts';
@@ -37,7 +38,9 @@ import {
   listInstances,
   type Service,
 } from './model/records.ts';
+import { isSecret } from './model/secrets.ts';
 import { recordFetchReply } from './needs/image-fetches.ts';
+import { listSecretProblems } from './needs/secrets.ts';
 import { listClaims } from './needs/volumes.ts';
 import {
   explainUnserved,
@@ -60,7 +63,7 @@ const RESYNC_MS = 1000;
 const PASSES_PER_TURN = 3;
 
 export class ServicesFramework implements ServiceListener {
-  readonly handlers: EndpointHandlers<EndpointsIn<'service' | 'config'>>;
+  readonly handlers: EndpointHandlers<EndpointsIn<'service' | 'config' | 'secret'>>;
   readonly store: ServiceStore;
   private readonly deps: Deps;
   private readonly registry: ServiceRegistry;
@@ -92,7 +95,11 @@ export class ServicesFramework implements ServiceListener {
       deployments,
       ingress: this.ingress,
     };
-    this.handlers = { ...createServiceHandlers(handlerDeps), ...createConfigHandlers(handlerDeps) };
+    this.handlers = {
+      ...createServiceHandlers(handlerDeps),
+      ...createConfigHandlers(handlerDeps),
+      ...createSecretHandlers(handlerDeps),
+    };
     deps.serviceHost.catalog.listener = this;
   }
 
@@ -100,6 +107,8 @@ export class ServicesFramework implements ServiceListener {
     yield* listShareProblems(this.store, getHolder);
     yield* listDomainShareProblems(this.store, getHolder);
     yield* listIngressProblems(this.ingress.getState());
+    for (const service of this.store.services.values())
+      yield* listSecretProblems(this.store.config, service);
     const remedy = 'an operator can delete the znode that is in its way, with "mesozoo zk"';
     for (const message of this.registry.listConfigErrors())
       yield { code: 'CONFIG_UNPUBLISHED', severity: 'warning', object: 'config', message, remedy };
@@ -303,7 +312,8 @@ export class ServicesFramework implements ServiceListener {
   private start(): void {
     const { store, registry } = this;
     this.isStarted = true;
-    for (const { key, value } of store.config.list()) registry.publishConfig(key, value);
+    for (const { key, value } of store.config.list())
+      if (!isSecret({ key })) registry.publishConfig(key, value);
     this.deps.serviceHost.catalog.markComplete();
     if (store.wasUsed) this.deps.serviceHost.catalog.invalidate();
     if (store.wasUsed || store.config.records.exists) registry.removeStale();

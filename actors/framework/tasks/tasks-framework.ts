@@ -9,7 +9,7 @@
 
 import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import type { TaskId } from '#protocol/core/ids.ts';
+import { getTaskId, type TaskId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import {
@@ -22,6 +22,11 @@ import type { LaunchRecovery } from '../../client/system/launch-host.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
 import { toHolder } from '../../shared/auth/shared-limit.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
+import {
+  findServiceSecretOwners,
+  listDeliveries,
+  requireSecrets,
+} from '../services/needs/secrets.ts';
 import { ServicesFramework } from '../services/services-framework.ts';
 import { interleavePuts } from '../services/store/write-order.ts';
 import { TaskIo } from './actions/task-io.ts';
@@ -165,7 +170,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     const readerDeps = { client: deps.client, skipRecord: deps.skipRecord, clock, log };
     this.recovery = new TaskRecovery({ ...readerDeps, cache: deps.memory }, listBuckets);
     this.serviceVolumes = deps.serviceHost.volumes;
-    this.admission = new Admission(deps, taskStore);
+    this.admission = new Admission(deps, taskStore, (request, owner) =>
+      requireSecrets(this.services.store.config, request, owner),
+    );
     const { admission, lifecycle } = this;
     const submitDeps = { ...deps, ...deps.ports, admission, taskStore, lifecycle };
     const submitAs = (entrance: Entrance) => (submission: Submission) =>
@@ -278,6 +285,10 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     lifecycle.onRecovered();
     this.deps.secrets.watchUse({
       keptMs: this.historyMs,
+      listDeliveries: (attemptId) => {
+        const task = taskStore.get(getTaskId(attemptId));
+        return task?.request.namedSecrets ? listDeliveries(this.services.store, task) : [];
+      },
       listIds: () => new Set(this.findSecretOwners(taskStore.all()).keys()),
       findOwners: () => this.findSecretOwners([]),
       hasLiveTask: (id) => taskStore.liveLimit.secretSets.has(id),
@@ -396,6 +407,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     for (const [owner] of this.taskStore.liveLimit.counts.holdings()) yield owner;
     for (const name of this.schedules.store.byName.keys()) yield parseQualifiedName(name).owner;
     for (const { owner } of this.services.store.services.values()) yield owner;
+    yield* findServiceSecretOwners(this.services.store).values();
   }
 
   *listServiceAgents(): Generator<string> {
@@ -420,14 +432,12 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
 
   /** Maps the secrets of live tasks, schedules, services and `moreTasks` to their owners. */
   private findSecretOwners(moreTasks: Iterable<Task>): Map<string, string> {
-    const owners = new Map<string, string>();
+    const owners = findServiceSecretOwners(this.services.store);
     const add = (owner: string, { payload }: Pick<Submission, 'payload'>) => {
       if (payload?.secretsId !== undefined) owners.set(payload.secretsId, owner);
     };
     for (const [id, { owner }] of this.taskStore.liveLimit.secretSets) owners.set(id, owner);
     for (const task of moreTasks) add(task.owner, task);
-    for (const { owner, volatile } of this.services.store.services.values())
-      for (const version of volatile.versions.values()) add(owner, version);
     for (const schedule of this.schedules.store.byName.values())
       for (const task of listScheduledTasks(schedule.definition)) add(getOwner(schedule), task);
     return owners;

@@ -115,7 +115,9 @@ export class LaunchDispatcher {
     if (!this.canSendTo(agentId) || launchOwner.awaitsOtherRanks?.(launch)) return;
     launch.dispatchedAtMs = this.deps.clock.monotonicMs();
     const { messenger, executor, secrets } = this.deps;
-    const info = secrets.withValues(launch.info);
+    const info = launch.framework.isBundled
+      ? secrets.withValues(launch.info, attemptId)
+      : launch.info;
     // The secrets are not available yet; the launch is retried like a lost message.
     if (info === undefined) return;
     const owner = getLaunchOwner(launch);

@@ -1,8 +1,5 @@
 /** `mesozoo config …`: manages the versioned configuration keys that services map. */
-import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -13,9 +10,10 @@ import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatTable } from '../../format/table.ts';
 import { formatLocalTime } from '../../format/times.ts';
-import { type FollowOptions, followDeployment, toExitCode } from '../../services/follow.ts';
-import { runUntilInterrupt, send } from '../../services/requests.ts';
+import type { FollowOptions } from '../../services/follow.ts';
+import { send } from '../../services/requests.ts';
 import { addSubcommand, detachOption, parseNonNegative } from './subcommand.ts';
+import { followConsumers, formatConsumers, readText } from './values.ts';
 
 interface ChangeOptions extends FollowOptions {
   readonly ifVersion?: number;
@@ -38,7 +36,7 @@ export function addConfig(program: Command, deps: CommandDeps): void {
     .addHelpText(
       'after',
       `
-Everyone can read the values, so put passwords in a service's "secrets" instead. For the settings
+Everyone can read the values, so use "mesozoo secret" for passwords. For the settings
 of the command line itself, see "mesozoo context".
 
 Examples:
@@ -70,7 +68,7 @@ function addSet(config: Command, deps: CommandDeps): void {
     async (context, key: string, word: string | undefined, options: ChangeOptions) => {
       const value = await readValue(context, word, options.file);
       const request = { key, value, ifVersion: options.ifVersion, idempotencyKey: randomUUID() };
-      return followConsumers(context, await send(context, 'config.set', request), options);
+      return followChange(context, await send(context, 'config.set', request), options);
     },
   );
 }
@@ -119,7 +117,7 @@ function addRollback(config: Command, deps: CommandDeps): void {
   setAction(deps, command, async (context, key: string, options: ChangeOptions) => {
     const { to: version, ifVersion } = options;
     const request = { key, version, ifVersion, idempotencyKey: randomUUID() };
-    return followConsumers(context, await send(context, 'config.rollback', request), options);
+    return followChange(context, await send(context, 'config.rollback', request), options);
   });
 }
 
@@ -147,47 +145,16 @@ async function readValue(context: Context, word?: string, file?: string): Promis
       'specify exactly one of a value, --file FILE, and - for stdin',
     );
   if (word !== undefined && word !== '-') return word;
-  const isStdin = (word ?? file) === '-';
-  const refuse = (reason: string): never => {
-    throw new MesozooError('BAD_ARGUMENT', `${isStdin ? 'stdin' : file} ${reason}`);
-  };
-  const bytes = isStdin
-    ? await context.readStdin()
-    : await buffer(createReadStream(file!, { end: limits.configValueBytes })).catch(
-        (error: Error) => refuse(`cannot be read: ${error.message}`),
-      );
-  if (bytes.length > limits.configValueBytes)
-    refuse(`has more than ${limits.configValueBytes} bytes: use a service's files or uris instead`);
-  if (!isUtf8(bytes) || bytes.includes(0)) refuse('is not UTF-8 text: encode it as base64 first');
-  return Buffer.from(bytes).toString();
+  const remedy = "use a service's files or uris instead";
+  return readText(context, word ?? file!, limits.configValueBytes, remedy);
 }
 
 /** Follows the deployments that a new value has started, and returns the exit code. */
-async function followConsumers(
-  context: Context,
-  reply: ConfigChangeReply,
-  { detach }: FollowOptions,
-): Promise<number> {
+function followChange(context: Context, reply: ConfigChangeReply, options: FollowOptions) {
   const { key, version, services } = reply;
-  const started = services.flatMap(({ name, deployment: number }) =>
-    number ? { name, number } : [],
-  );
-  const consumers = services.map(
-    ({ name, deployment }) =>
-      `${name} (${deployment ? `deployment ${deployment}` : 'no deployment'})`,
-  );
-  const text = `${key} is at version ${version}${services.length > 0 ? `; mapped by ${consumers.join(', ')}` : ''}\n`;
-  if (detach) return printResult(context, reply, text);
-  if (!context.json) context.print(text);
-  const notice = 'the key is set, and the deployments continue; see: mesozoo service ls';
-  return runUntilInterrupt(context, notice, async (signal) => {
-    const results = await Promise.all(started.map((one) => followDeployment(context, one, signal)));
-    if (context.json) context.printJson({ ...reply, results });
-    if (results.some(({ deployment: { state } }) => state === 'rolledBack' || state === 'failed'))
-      context.report(
-        `${key} keeps the new value; to undo that, run: mesozoo config rollback ${key}`,
-      );
-    return toExitCode(results);
+  return followConsumers(context, reply, options, {
+    text: `${key} is at version ${version}${services.length > 0 ? `; mapped by ${formatConsumers(services)}` : ''}\n`,
+    afterFailure: `${key} keeps the new value; to undo that, run: mesozoo config rollback ${key}`,
   });
 }
 

@@ -185,7 +185,7 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
     )
     .option(
       '--secret <variable>',
-      'pass NAME from your environment, or NAME=@FILE, without storing it in a znode, listing or log (repeatable)',
+      'pass NAME from your environment, NAME=@FILE, or NAME=secret:SECRET from "mesozoo secret"; no znode, listing or log has the value (repeatable)',
       (word: string, before: readonly string[] = []) => [...before, word],
     )
     .option('--cwd <dir>', 'working directory, used as is on any agent (default: the current one)')

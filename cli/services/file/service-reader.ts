@@ -14,7 +14,7 @@ import { type ServiceInput, serviceSpec } from '#protocol/services/service-spec.
 import { portKinds } from '#protocol/tasks/spec/check-kinds.ts';
 import type { Platform } from '../../core/context.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
-import { readSecrets } from '../../tasks/options/secrets.ts';
+import { readSecrets, toSecretFields } from '../../tasks/options/secrets.ts';
 import { readFileContent } from '../../tasks/options/submit-environment.ts';
 import { explainIssue } from './issues.ts';
 import { type ApplicationScope, scopeService } from './scope.ts';
@@ -60,8 +60,8 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
   validate(serviceFields, fields);
   const { secrets, files, ...rest } = fields as z.input<typeof serviceFields>;
   const request: ServiceInput = rest;
-  if (secrets !== undefined)
-    request.secrets = readField(['secrets'], () => readSecrets(secrets, env, resolveLocal));
+  const sources = readField(['secrets'], () => readSecrets(secrets ?? [], env, resolveLocal));
+  Object.assign(request, toSecretFields(sources, rest.namedSecrets));
   if (files !== undefined)
     request.files = files.map(({ source, ...own }, index) => {
       const local = resolveLocal(source ?? own.path);

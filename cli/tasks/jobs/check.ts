@@ -37,7 +37,8 @@ export async function prepareJob(
       if (deadlineAtMs !== undefined && deadlineAtMs <= Math.max(beginAtMs, Date.now()))
         throw badArgument('deadlineAtMs: specify a later time');
       for (const one of task.dependsOn) checkElements(task, one, byName.get(one.task)!);
-      if (gang !== undefined || isLarge(task)) await plan(connection, task);
+      if ((gang ?? request.namedSecrets) !== undefined || isLarge(task))
+        await plan(connection, task);
       checked.push(task);
     } catch (cause) {
       submitEnvironment.cleanUp();

@@ -1,19 +1,23 @@
 /**
- * `--secret NAME` and `--secret NAME=@FILE`. Values come from the environment or a file, so they
- * never appear in `ps` or the shell history.
+ * `--secret NAME`, `--secret NAME=@FILE` and `--secret NAME=secret:shop/db-password`. Values come from
+ * the environment, a file or the cluster, so they never appear in `ps` or the shell history.
  */
 import { readFileSync } from 'node:fs';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { SECRET_RECOGNISED_LENGTH } from '#protocol/tasks/spec/task-secrets.ts';
+import type { NamedSecret } from '#protocol/tasks/spec/named-secrets.ts';
+import { SECRET_PREFIX, SECRET_RECOGNISED_LENGTH } from '#protocol/tasks/spec/task-secrets.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
+
+/** For each variable, its value or the secret of the cluster that it receives. */
+export type SecretSources = Record<string, string | { readonly name: string }>;
 
 /** `resolvePath` resolves a file argument. Throws BAD_ARGUMENT, whose message never contains a value. */
 export function readSecrets(
   specifications: readonly string[],
   env: Environment,
   resolvePath: (file: string) => string,
-): Record<string, string> {
+): SecretSources {
   return Object.fromEntries(
     specifications.map((word) => {
       const [, name = '', source] = /^([^=]*)(?:=(.*))?$/s.exec(word)!;
@@ -22,12 +26,25 @@ export function readSecrets(
           'BAD_ARGUMENT',
           '--secret takes the name of a variable, without "$"',
         );
-      return [
-        name,
-        source === undefined ? readVariable(name, env) : readSecretFile(name, source, resolvePath),
-      ];
+      if (source === undefined) return [name, readVariable(name, env)];
+      if (source.startsWith(SECRET_PREFIX))
+        return [name, { name: source.slice(SECRET_PREFIX.length) }];
+      return [name, readSecretFile(name, source, resolvePath)];
     }),
   );
+}
+
+/** Returns the fields of a request that has `written` already. An empty field is left out. */
+export function toSecretFields(sources: SecretSources, written: readonly NamedSecret[] = []) {
+  const values: [string, string][] = [];
+  const namedSecrets = [...written];
+  for (const [env, source] of Object.entries(sources))
+    if (typeof source === 'string') values.push([env, source]);
+    else namedSecrets.push({ name: source.name, env });
+  return {
+    ...(values.length > 0 && { secrets: Object.fromEntries(values) }),
+    ...(namedSecrets.length > 0 && { namedSecrets }),
+  };
 }
 
 /**
@@ -64,7 +81,7 @@ function readSecretFile(
   if (!source.startsWith('@'))
     throw invalidSecret(
       name,
-      `other users of this host can see command-line arguments; export the variable, or read it from a file: ${name}=@FILE`,
+      `other users of this host can see command-line arguments; export the variable, or read it from a file: ${name}=@FILE, or from the cluster: ${name}=secret:NAME`,
     );
   let bytes: Buffer;
   try {

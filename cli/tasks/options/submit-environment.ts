@@ -17,7 +17,7 @@ import type { Platform, WorkingDirectory } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { keptMarkers } from '../requests.ts';
 import { withMpiDefault } from './mpi-options.ts';
-import { findExposedSecret, readSecrets } from './secrets.ts';
+import { findExposedSecret, readSecrets, toSecretFields } from './secrets.ts';
 
 export interface SubmitEnvironmentOptions {
   /** A path that is used as is on any agent; false selects the task's sandbox. */
@@ -71,8 +71,9 @@ export function createSubmitEnvironment(
   };
   return {
     apply: (request, own) => {
-      const secrets = { ...common, ...loadSecrets(own) };
-      const exposed = findExposedSecret(request, secrets);
+      const sources = { ...common, ...loadSecrets(own) };
+      const { secrets, namedSecrets } = toSecretFields(sources, request.namedSecrets);
+      const exposed = findExposedSecret(request, secrets ?? {});
       if (exposed !== undefined)
         platform.stderr.write(
           `mesozoo: the value of ${exposed} appears in the task's request, where it is not secret; write '$${exposed}' in single quotes\n`,
@@ -90,9 +91,10 @@ export function createSubmitEnvironment(
           umask: workingDirectory.umask.toString(8).padStart(3, '0'),
         }),
         ...(Object.keys(variables).length > 0 && { sealedEnv: variables }),
-        ...(Object.keys(secrets).length > 0 && { secrets }),
+        ...(secrets && { secrets }),
         ...(files !== undefined && { files }),
         ...request,
+        ...(namedSecrets && { namedSecrets }),
       };
       // Check before creating the marker file, which the caller would not remove after an error.
       checkSize(complete);

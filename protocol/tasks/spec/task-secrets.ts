@@ -16,3 +16,9 @@ export const SECRET_RECOGNISED_LENGTH = 8;
  * forwarded. It is set in tasks, so that the tasks they submit keep those values secret.
  */
 export const SECRET_NAMES_VARIABLE = 'MESOZOO_SECRETS';
+
+/** Marks the name of a secret of `mesozoo secret`, as in `PGPASSWORD=secret:shop/db-password`. */
+export const SECRET_PREFIX = 'secret:';
+
+/** A service's files in this directory of the sandbox are secrets, which a rollback keeps. */
+export const SECRET_FILES_DIRECTORY = 'secrets';

@@ -105,7 +105,7 @@ export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
   const written: Definition = {
     ...digestPrivateFields(task, deps.seal),
     settings,
-    pins: deps.store.config.pin(settings.config),
+    pins: deps.store.config.pin({ settings, request: task }),
     restartedBy: current?.restartedBy,
     // A service that ran an image before release 1.3 may be running on Podman, and may stay there.
     ...(spec.image && (!current?.request.image || current.avoidsPodman) && { avoidsPodman: true }),

@@ -14,6 +14,7 @@ import {
   listLiveVersions,
   type Service,
 } from '../model/records.ts';
+import { isSecret } from '../model/secrets.ts';
 import type { ConfigStore, ConfigVersion } from '../store/config-store.ts';
 import type { HandlerDeps } from './service-handlers.ts';
 
@@ -35,7 +36,7 @@ export function createConfigHandlers(deps: HandlerDeps): EndpointHandlers<Endpoi
       return { ...toPreview(found), value: found.value };
     },
     'config.list': ({ prefix }) => {
-      const found = config.list().filter(({ key }) => key.startsWith(prefix));
+      const found = config.list().filter((one) => !isSecret(one) && one.key.startsWith(prefix));
       return { keys: found.sort((a, b) => (a.key < b.key ? -1 : 1)).map(toPreview) };
     },
     'config.history': ({ key }) => {
@@ -52,38 +53,48 @@ function setValue(
   caller: Caller,
   getValue: () => string,
 ): ConfigChangeReply {
-  const { store, registry, deployments, ports } = deps;
+  const { store, registry } = deps;
   const { key, ifVersion, idempotencyKey } = change;
-  const versions = store.config.listVersions(key);
-  const repeated = idempotencyKey && versions.find((one) => one.idempotencyKey === idempotencyKey);
-  // The client has sent the request again, for example because a failover lost our reply.
+  const repeated = findRepeated(deps, key, idempotencyKey);
   if (repeated) return toReply(deps, repeated, true);
   admitChange(deps, change, caller);
-  const [current] = versions;
+  const [current] = store.config.listVersions(key);
   const value = getValue();
   // Of two compare-and-sets from one version only one may succeed, whatever their values.
   if (current?.value === value && ifVersion === undefined) return toReply(deps, current, false);
   for (const version of listConsumers(deps, key).flatMap(listLiveVersions))
     checkConfigSize(deps, version, { key, value });
+  const owner = current?.owner ?? caller.name;
+  const added = addVersion(deps, { key, value, owner, idempotencyKey }, caller);
+  deps.afterCommit(() => registry.publishConfig(key, value));
+  return toReply(deps, added, true);
+}
+
+/** Finds the change of a request that was sent again, for example because a failover lost our reply. */
+export function findRepeated({ store }: HandlerDeps, key: string, idempotencyKey?: string) {
+  const versions = idempotencyKey === undefined ? [] : store.config.listVersions(key);
+  return versions.find((one) => one.idempotencyKey === idempotencyKey);
+}
+
+/** Stores the next version of a key or secret, and deploys it. Throws TOO_MANY_REQUESTS. */
+export function addVersion(
+  deps: HandlerDeps,
+  change: Omit<ConfigVersion, 'sequence' | 'version' | 'author' | 'atMs'>,
+  caller: Caller,
+): ConfigVersion {
+  const { store, deployments, ports } = deps;
+  const [current] = store.config.listVersions(change.key);
+  const version = (current?.version ?? 0) + 1;
   const added = store.config.add(
-    {
-      key,
-      value,
-      version: (current?.version ?? 0) + 1,
-      owner: current?.owner ?? caller.name,
-      author: caller.name,
-      atMs: ports.clock.wallMs(),
-      idempotencyKey,
-    },
+    { ...change, version, author: caller.name, atMs: ports.clock.wallMs() },
     store.listPinned(),
     toHolder(caller).allowance,
   );
-  deps.afterCommit(() => registry.publishConfig(key, value));
-  for (const service of listConsumers(deps, key)) {
+  for (const service of listConsumers(deps, change.key)) {
     deployments.deployConfigChange(service);
     store.changed.add(service);
   }
-  return toReply(deps, added, true);
+  return added;
 }
 
 function removeKey(
@@ -140,23 +151,27 @@ function getConfigVersion(config: ConfigStore, key: string, version: number): Co
   );
 }
 
-/** Returns the services that run, or may start, an instance that maps the key. */
+/** Returns the services that run, or may start, an instance that maps the key or uses the secret. */
 function listConsumers({ store }: HandlerDeps, key: string): Service[] {
   return [...store.services.values()].filter((service) =>
     listInstances(service)
       .map(({ version }) => getVersion(service, version))
       .concat(listLiveVersions(service))
-      .some(({ settings }) => settings.config.some((mapping) => mapping.key === key)),
+      .some(({ settings, pins }) => [...settings.config, ...pins].some((one) => one.key === key)),
   );
 }
 
-function toReply(deps: HandlerDeps, version: ConfigVersion, isNew: boolean): ConfigChangeReply {
-  const services = listConsumers(deps, version.key).map((service) => {
+/** Returns the consumers of the version's key, each with the deployment that a new version has started. */
+export function listDeployments(deps: HandlerDeps, version: ConfigVersion, isNew: boolean) {
+  return listConsumers(deps, version.key).map((service) => {
     const { number, cause } = getDeployment(service);
     const isStarted = isNew && cause === 'config' && service.configSequence >= version.sequence;
     return { name: service.name, deployment: isStarted ? number : undefined };
   });
-  return { ...toPreview(version), services };
+}
+
+function toReply(deps: HandlerDeps, version: ConfigVersion, isNew: boolean): ConfigChangeReply {
+  return { ...toPreview(version), services: listDeployments(deps, version, isNew) };
 }
 
 function toPreview({ sequence, idempotencyKey, value, ...view }: ConfigVersion): ConfigVersionView {

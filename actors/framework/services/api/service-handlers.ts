@@ -17,7 +17,6 @@ import {
 } from '#protocol/services/service-spec.ts';
 import type { InstanceOutput, ServiceChangeReply } from '#protocol/services/service-views.ts';
 import { Application, forService, type Payloads } from '../admission/application.ts';
-import { explainShortage } from '../admission/capacity.ts';
 import {
   checkCount,
   checkName,
@@ -45,7 +44,6 @@ import {
   type Definition,
   getDeployment,
   getTargetVersion,
-  getVersion,
   hasFailed,
   isRetired,
   listInstances,
@@ -54,13 +52,15 @@ import {
 } from '../model/records.ts';
 import { provideCommandVolumes } from '../placement/shared-volumes.ts';
 import { findWait } from '../placement/waits.ts';
-import type { DeploymentController, DeploymentRequest } from '../rollout/deployments.ts';
+import { getLatestDefinition } from '../rollout/config-changes.ts';
+import type { DeploymentController } from '../rollout/deployments.ts';
 import { submitCommand } from '../rollout/preparation.ts';
 import { submitFill } from '../rollout/volume-restore.ts';
 import { toDefinitionView } from '../status/definition.ts';
-import { listNotes } from '../status/notes.ts';
-import { toDeploymentView, toImageCheck, toStatus, toSummary } from '../status/views.ts';
+import { toDeploymentView, toStatus, toSummary } from '../status/views.ts';
 import type { Deps } from '../store/deps.ts';
+import { restart, rollBack } from './redeployments.ts';
+import { createNoVersionError, toReply } from './replies.ts';
 
 export interface HandlerDeps extends Deps {
   readonly registry: ServiceRegistry;
@@ -123,15 +123,8 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
     'service.logs': { handle: (request, context) => readLogs(deps, request, context) },
     'service.scale': ({ name, count }, caller) =>
       scale(deps, getManaged(deps, name, caller), count, caller),
-    'service.restart': ({ name, idempotencyKey }, caller) =>
-      deployOnce(deps, name, { cause: 'restart', idempotencyKey }, caller, (service) => ({
-        ...getLatestDefinition(deps, service),
-        restartedBy: getDeployment(service).number + 1,
-      })),
-    'service.rollback': ({ name, version, idempotencyKey }, caller) =>
-      deployOnce(deps, name, { cause: 'rollback', idempotencyKey }, caller, (service) =>
-        getRollbackVersion(service, version),
-      ),
+    'service.restart': (request, caller) => restart(deps, request, caller),
+    'service.rollback': { handle: (request, context) => rollBack(deps, request, context) },
     'service.promote': (request, caller) => promote(deps, request, caller),
     'service.run': (request, caller) => runOnce(deps, request, caller),
     'service.fillVolume': ({ name }, caller) => ({ taskId: submitFill(deps, name, caller) }),
@@ -251,52 +244,12 @@ function scale(deps: HandlerDeps, service: Service, count: InstanceCount, caller
   } else if (isChanged || chart.value !== 'succeeded') {
     // The last deployment has ended. Unless it has succeeded, even the same count starts another.
     const request = { cause: 'scale', author: caller.name, count } as const;
-    deps.deployments.start(service, getLatestDefinition(deps, service), request);
+    const latest = getLatestDefinition(deps.store, service);
+    // A running service keeps the secrets that it has, even if a later value has failed.
+    const next = service.chart.isActive ? latest : deps.store.config.pinSecrets(latest);
+    deps.deployments.start(service, next, request);
   }
   return toReply(deps, service, isChanged, caller);
-}
-
-/** Includes the configuration changes that were made while the service was stopped. */
-function getLatestDefinition({ deployments }: HandlerDeps, service: Service): Definition {
-  return deployments.findConfigChange(service)?.definition ?? getTargetVersion(service);
-}
-
-/** Starts a deployment, unless one has the request's idempotency key. */
-function deployOnce(
-  deps: HandlerDeps,
-  name: string,
-  request: Omit<DeploymentRequest, 'author'>,
-  caller: Caller,
-  getDefinition: (service: Service) => Definition,
-): ServiceChangeReply {
-  const service = getManaged(deps, name, caller);
-  const key = request.idempotencyKey;
-  const earlier = key && service.deployments.find(({ idempotencyKey }) => idempotencyKey === key);
-  // The client has sent the request again, for example because a failover lost our reply.
-  if (earlier) return toReply(deps, service, true, caller, earlier);
-  const definition = getDefinition(service);
-  const { queue } = definition.request;
-  // A rollback may return to a version in another role, and is then admitted like a new service.
-  const staysInRole = listLiveVersions(service).some((one) => one.request.queue === queue);
-  const candidate = { request: definition.request, owner: service.owner };
-  deps.tasks.admit(staysInRole ? 'serviceTask' : 'service', candidate, caller);
-  requireDeployable(deps, definition, service.owner, service.count, { cause: request.cause });
-  deps.deployments.start(service, definition, { ...request, author: caller.name });
-  return toReply(deps, service, true, caller);
-}
-
-/** By default: the last good version while another one is on trial, otherwise the good one before. */
-function getRollbackVersion(service: Service, requested: number | undefined): Definition {
-  const { name, stableVersion, previousVersion, volatile } = service;
-  const { chart, version } = getDeployment(service);
-  const isOnTrial =
-    (version !== stableVersion && chart.value !== 'rolledBack') ||
-    listInstances(service).some((one) => one.version !== stableVersion);
-  const found = volatile.versions.get(
-    requested ?? (isOnTrial ? stableVersion : undefined) ?? previousVersion ?? 0,
-  );
-  if (found !== undefined) return found;
-  throw createNoVersionError(name, requested ? `version ${requested}` : 'earlier good version');
 }
 
 function promote(
@@ -382,36 +335,4 @@ function readLogs(
         output[stream] = text;
         if (--pending === 0) respond({ instances });
       });
-}
-
-function toReply(
-  deps: HandlerDeps,
-  service: Service,
-  changed: boolean,
-  caller: Caller,
-  deployment = getDeployment(service),
-): ServiceChangeReply {
-  const { name, owner, count } = service;
-  // Agents may still join, so a service that replaces no instance is accepted, and waits.
-  // A new leader gives no warning until it is settled: its agents are still registering.
-  const warning =
-    deployment.chart.isActive && deps.serviceHost.isSettled()
-      ? explainShortage(deps, { definition: getTargetVersion(service), owner, count })
-      : undefined;
-  const notes = listNotes(deps, service, getVersion(service, deployment.version));
-  return {
-    name,
-    changed,
-    deployment: toDeploymentView(service, deployment, caller),
-    warning,
-    notes,
-    imageCheck: toImageCheck(service),
-  };
-}
-
-function createNoVersionError(name: string, missing: string): MesozooError {
-  return new MesozooError(
-    'NO_VERSION',
-    `the service ${name} has no ${missing}: "mesozoo service history ${name}" lists what is retained`,
-  );
 }

@@ -12,6 +12,7 @@ import type { InstanceTask } from '../model/contract.ts';
 import {
   countUpdated,
   getDeployment,
+  getFallbackVersion,
   getTargetVersion,
   getVersion,
   type Instance,
@@ -131,12 +132,12 @@ export function hasUsedItsTries({ tries }: Instance): boolean {
  * that is in a crash loop.
  */
 export function reviewProbation({ store, timers }: Deps, service: Service): Instance | undefined {
-  const { probation, stableVersion, previousVersion, volatile } = service;
+  const { probation, stableVersion } = service;
   if (probation === undefined) return undefined;
   const instances = listInstances(service).filter((one) => !isRetired(one));
   const isStable = ({ chart, volatile: { enteredAtMs } }: Instance) =>
     chart.value === 'available' && timers.isDue(service, enteredAtMs + STABLE_AFTER_MS);
-  const previous = volatile.versions.get(previousVersion ?? 0);
+  const previous = getFallbackVersion(service);
   const isOver =
     probation.version !== stableVersion ||
     previous === undefined ||
@@ -149,7 +150,7 @@ export function reviewProbation({ store, timers }: Deps, service: Service): Inst
   service.probation = undefined;
   store.saveService(service);
   if (isOver || hasLostPort(store, service, previous)) return undefined;
-  service.stableVersion = previousVersion;
+  service.stableVersion = previous.number;
   service.previousVersion = probation.previousVersion;
   return looping;
 }

@@ -1,5 +1,6 @@
 /** Gives definitions that behave alike one form, so that writing a default changes nothing. */
 
+import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { resolveAuto, type WrittenService } from '#protocol/services/auto-values.ts';
 import { getDefaultRule } from '#protocol/services/network-spec.ts';
 import { listForwardedIndexes } from '#protocol/services/ports.ts';
@@ -21,6 +22,7 @@ export function toComparableRequest(request: TaskRequest) {
     labels: {},
     limits: {},
     ...request,
+    namedSecrets: request.namedSecrets?.map(toCanonicalJson).sort() ?? [],
     timeoutWarning: request.timeoutWarning && { to: 'all', ...request.timeoutWarning },
     output: output && { append: false, reportsEnd: false, ...output },
     uris: uris.map((uri) => ({

@@ -27,6 +27,14 @@ export type InstanceTask = Pick<
   | 'memoryKill'
 >;
 
+/** Something that receives the named secrets of `request`. */
+export interface SecretUser {
+  /** Such as `schedule dump`. */
+  readonly label: string;
+  readonly request: TaskRequest;
+  readonly taskId?: string;
+}
+
 export interface InstanceTasks {
   /** Throws NOT_ALLOWED if the request may not enter its role (tasks/submit/entrances.ts). */
   admit(
@@ -43,6 +51,8 @@ export interface InstanceTasks {
     next: (template: TaskTemplate) => void,
     refuse: (error: MesozooError) => void,
   ): void;
+  /** Yields at least the schedules and live tasks that have named secrets. */
+  listSecretUsers(): Iterable<SecretUser>;
   /** Returns the resources that the allocator would be asked for. */
   getDemand(request: TaskRequest): RequestedResources;
   toResourceRequest(request: TaskRequest, owner: string): ResourcesRequest;

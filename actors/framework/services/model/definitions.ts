@@ -12,6 +12,7 @@ import { getReadinessCheck } from '#protocol/services/spec/image-health-check.ts
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import { toComparableNetworks, toComparableRequest, toComparableSettings } from './comparable.ts';
 import type { Definition, Service } from './records.ts';
+import { isSecret, withoutSecrets } from './secrets.ts';
 
 /** These bound the size of a service's record, which contains the changes of each deployment. */
 const CHANGES_MAX = 20;
@@ -21,19 +22,23 @@ export function hashText(text: string): string {
   return createHash('sha256').update(text).digest('base64url').slice(0, 22);
 }
 
+/** The digest is keyed, so it is of no use for guessing the value. */
+export function digestPrivateValue(value: unknown, seal: Pick<Seal, 'deriveName'>): string {
+  return seal.deriveName(toCanonicalJson(value));
+}
+
 /** Replaces the fields that are stored encrypted by their digests. */
 export function digestPrivateFields(
   { secrets, sealedEnv, files, ...request }: TaskRequest,
   seal: Pick<Seal, 'deriveName'>,
 ): Pick<Definition, 'request' | 'digests'> {
-  const digest = (value: unknown) => seal.deriveName(toCanonicalJson(value));
   const comparableFiles = files?.map((file) => ({
     ...file,
     executable: file.executable || undefined,
   }));
   const digests = Object.entries({ secrets, sealedEnv, files: comparableFiles })
     .filter(([, value = {}]) => Object.keys(value).length > 0)
-    .map(([field, value]) => [field, digest(value)]);
+    .map(([field, value]) => [field, digestPrivateValue(value, seal)]);
   return { request, digests: Object.fromEntries(digests) };
 }
 
@@ -78,6 +83,14 @@ export function isSameDefinition(a: Definition, b: Definition): boolean {
   return first === second && hashTask(a) === hashTask(b);
 }
 
+/** Whether two definitions differ at most in their secrets and restarts. */
+export function isSameCode(a: Definition, b: Definition): boolean {
+  const restarted = { ...a, restartedBy: b.restartedBy };
+  return (
+    isSameDefinition(restarted, b) || isSameDefinition(withoutSecrets(restarted), withoutSecrets(b))
+  );
+}
+
 type Counted = Definition & { readonly count: InstanceCount };
 
 /** Lists the fields that differ. Encrypted fields are listed without values. */
@@ -99,7 +112,11 @@ export function listChanges(from: Counted, to: Counted): FieldChange[] {
     const before = from.pins.find((pin) => pin.key === key);
     return before === undefined || before.digest === digest
       ? []
-      : { field: `/config/${key}`, from: `version ${before.version}`, to: `version ${version}` };
+      : {
+          field: isSecret({ key }) ? key : `/config/${key}`,
+          from: `version ${before.version}`,
+          to: `version ${version}`,
+        };
   });
   return [
     ...listImageChange(from, to),

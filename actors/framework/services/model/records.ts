@@ -32,7 +32,7 @@ export interface Definition extends TaskTemplate {
   readonly settings: ServiceSettings;
   /** Keyed hashes of the encrypted fields, by which versions are compared. */
   readonly digests: Readonly<Record<string, string>>;
-  /** The values of the keys with `onChange: rollout`, which are part of the version. */
+  /** The values of named secrets and of the keys with `onChange: rollout`: part of the version. */
   readonly pins: readonly ConfigPin[];
   /** What `request.image` named when it was deployed. Absent until then, and before release 1.2. */
   readonly image?: VersionImage;
@@ -203,8 +203,9 @@ export interface Service {
   /**
    * Set from the success of a new version until one of its instances has stayed available for a
    * while. A crash loop in that time still rolls it back, which restores this `previousVersion`.
+   * `replacedVersion` is set if it differs from the new one only in its secrets.
    */
-  probation?: { readonly version: number; readonly previousVersion?: number };
+  probation?: Readonly<{ version: number; previousVersion?: number; replacedVersion?: number }>;
   /** Set from the start of a stopped service until all its instances have been available. */
   isResuming?: true;
   /** Configuration changes up to this sequence number have had their deployment. */
@@ -287,6 +288,18 @@ export function listPlacedVersions(service: Service): Version[] {
   const placed = listInstances(service).filter(({ location }) => location !== undefined);
   const versions = placed.map(({ version }) => getVersion(service, version));
   return [...new Set([...listLiveVersions(service), ...versions])];
+}
+
+/** Returns the version to which a crash loop during the probation would roll back. */
+export function getFallbackVersion(service: Service): Version | undefined {
+  const { probation, previousVersion, volatile } = service;
+  return probation && volatile.versions.get(probation.replacedVersion ?? previousVersion ?? 0);
+}
+
+/** Returns the versions that have an instance, or may get one although nobody asks for it. */
+export function listNeededVersions(service: Service): Version[] {
+  const running = listInstances(service).map(({ version }) => getVersion(service, version));
+  return [...new Set(running.concat(listLiveVersions(service), getFallbackVersion(service) ?? []))];
 }
 
 /** Returns the versions whose `listen` ports the service holds. */

@@ -6,7 +6,12 @@ import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import { isInStartPeriod, isNewVersion, reviewProbation } from '../instances/health.ts';
 import { findFailedInstance } from '../instances/restart-policy.ts';
 import { deploymentChart } from '../model/charts.ts';
-import { isSameDefinition, listChanges, listImageChange } from '../model/definitions.ts';
+import {
+  isSameCode,
+  isSameDefinition,
+  listChanges,
+  listImageChange,
+} from '../model/definitions.ts';
 import {
   awaitsImage,
   countUpdated,
@@ -34,6 +39,7 @@ import { AGENTS_REGISTER_MS, isBlockedForGood } from '../placement/blockage.ts';
 import { needsNewVolume } from '../placement/shared-volumes.ts';
 import { explainInstance } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
+import { findConfigChange, listSharingDependencies } from './config-changes.ts';
 import { resolveImage } from './image-resolution.ts';
 import { needsBeforeDeploy } from './preparation.ts';
 
@@ -62,7 +68,8 @@ export class DeploymentController {
     const pending =
       previous && isContinued && isPreparing(service) ? previous.preparation : undefined;
     const inherited = previous?.chart.value === 'waiting' ? pending?.after : undefined;
-    const { count = service.count, after = inherited ?? [], ...origin } = request;
+    const { count = service.count, after: awaited = [], ...origin } = request;
+    const after = [...new Set([...(inherited ?? []), ...awaited])];
     const number = (previous?.number ?? 0) + 1;
     const before = previous && { ...getTargetVersion(service), count: service.count };
     const version = this.findVersion(service, definition) ?? store.addVersion(service, definition);
@@ -152,23 +159,17 @@ export class DeploymentController {
     this.deps.store.sendToDeployment(service, event);
   }
 
-  /** Returns the target version with the new values, if a key has changed since the last deployment. */
-  findConfigChange(service: Service): { definition: Definition; author: string } | undefined {
-    const { config } = this.deps.store;
-    const target = getTargetVersion(service);
-    // No instance of a new version could start while a key is missing.
-    if (!target.settings.config.every(({ key }) => config.has(key))) return undefined;
-    const author = target.pins
-      .map(({ key }) => config.get(key))
-      .find(({ sequence }) => sequence > service.configSequence)?.author;
-    if (author === undefined) return undefined;
-    return { definition: { ...target, pins: config.pin(target.settings.config) }, author };
-  }
-
-  /** Starts a deployment if a running service has a configuration change. */
+  /** Starts a deployment if a running service has a changed key or secret. */
   deployConfigChange(service: Service): void {
-    const change = service.chart.isActive ? this.findConfigChange(service) : undefined;
-    if (change) this.start(service, change.definition, { cause: 'config', author: change.author });
+    const { store } = this.deps;
+    const change = service.chart.isActive ? findConfigChange(store, service) : undefined;
+    if (change === undefined) return;
+    const dependencies = listSharingDependencies(store, service, change.keys);
+    for (const dependency of dependencies) this.deployConfigChange(dependency);
+    const after = dependencies
+      .filter((one) => !getDeployment(one).chart.isFinal)
+      .map(({ name }) => name);
+    this.start(service, change.definition, { cause: 'config', author: change.author, after });
   }
 
   /** Gives the replacement of instances whose links have changed a deployment that users can follow. */
@@ -263,13 +264,11 @@ export class DeploymentController {
   }
 
   private findVersion(service: Service, definition: Definition) {
-    const isRetained = ({ key, sequence }: Definition['pins'][number]) =>
-      this.deps.store.config.listVersions(key).some((one) => one.sequence === sequence);
     return [...service.volatile.versions.values()].find(
       (version) =>
         (definition.isUnresolved || !version.isUnresolved) &&
         isSameDefinition(version, definition) &&
-        version.pins.every(isRetained),
+        version.pins.every((pin) => this.deps.store.config.findPinned(pin)),
     );
   }
 
@@ -278,16 +277,21 @@ export class DeploymentController {
     if (version === service.stableVersion) return;
     const next = getVersion(service, version);
     const stable = getVersion(service, service.stableVersion ?? version);
-    // `service restart` creates a version that differs only in `restartedBy`. If the one before it
-    // became `previousVersion`, a rollback would return to the same definition. So we keep the
-    // older one.
-    const isRestart = isSameDefinition({ ...stable, restartedBy: next.restartedBy }, next);
-    const { previousVersion } = service;
-    const hasPredecessor = service.stableVersion !== undefined;
+    // A restart or a changed secret creates a version with the same code. If the one before it became
+    // `previousVersion`, a rollback would return to that code. So we keep the older one. Release 1.3
+    // does not know `replacedVersion`, and would take `previousVersion` for it.
+    const { previousVersion, stableVersion } = service;
+    const keepsPrevious =
+      previousVersion !== undefined &&
+      (this.deps.isEnabled('namedSecrets')
+        ? isSameCode(stable, next)
+        : isSameDefinition({ ...stable, restartedBy: next.restartedBy }, next));
+    const replacedVersion = keepsPrevious ? stableVersion : undefined;
     service.probation =
-      hasPredecessor && isNewVersion(service) ? { version, previousVersion } : undefined;
-    if (!isRestart || service.previousVersion === undefined)
-      service.previousVersion = service.stableVersion;
+      stableVersion !== undefined && isNewVersion(service)
+        ? { version, previousVersion, replacedVersion }
+        : undefined;
+    if (!keepsPrevious) service.previousVersion = stableVersion;
     service.stableVersion = version;
     this.deps.store.saveService(service);
   }

@@ -11,7 +11,7 @@ import { isFinal } from '#protocol/tasks/task-states.ts';
 import { formatExit } from '#protocol/tasks/text/format-result.ts';
 import { buildPayload } from '../instances/payload.ts';
 import type { InstanceTask } from '../model/contract.ts';
-import { isSameDefinition } from '../model/definitions.ts';
+import { isSameCode } from '../model/definitions.ts';
 import {
   awaitsImage,
   type Definition,
@@ -49,12 +49,14 @@ export function isPrepared(service: Service, version: Version): boolean {
   return (service.preparedVersions ?? []).includes(version.number);
 }
 
-/** Whether `beforeDeploy` has succeeded for the definition. A restart makes a new version of it. */
+/**
+ * Whether `beforeDeploy` has succeeded for the definition. A restart or a changed secret makes a new
+ * version of it, and a rollback must not run an old migration again because of that.
+ */
 export function wasPrepared(service: Service, definition: Definition): boolean {
-  const { restartedBy } = definition;
   return (service.preparedVersions ?? []).some((number) => {
     const prepared = service.volatile.versions.get(number);
-    return prepared && isSameDefinition({ ...prepared, restartedBy }, definition);
+    return prepared && isSameCode(prepared, definition);
   });
 }
 

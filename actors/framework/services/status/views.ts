@@ -37,6 +37,7 @@ import {
   type Version,
 } from '../model/records.ts';
 import { explainBrokenLink } from '../needs/links.ts';
+import { listSecretProblems } from '../needs/secrets.ts';
 import { listVolumeViews } from '../needs/volumes.ts';
 import { toProposal } from '../placement/group-room.ts';
 import { BINDING_RULES, explainRejection } from '../placement/rules.ts';
@@ -117,6 +118,7 @@ export function toStatus(
   const warnings = [
     ...listSingletonWarnings(deps, service),
     ...registry.listErrors(service.name),
+    ...listSecretProblems(deps.store.config, service).map(formatProblem),
     ...listWarnings(deps, service, isInspected),
     ...listPlacementWarnings(deps, service),
     ...(volumes ?? []).flatMap(warnIfFilling).map(formatProblem),

@@ -1,4 +1,7 @@
-/** Holds the versions of all configuration keys. Each version is one immutable record. */
+/**
+ * Holds the versions of all configuration keys and named secrets (model/secrets.ts). Each version is
+ * one immutable record. The `value` of a secret is the id of an encrypted set on the masters' disks.
+ */
 
 import {
   type Allowance,
@@ -12,21 +15,23 @@ import type { Problem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { ConfigVersionView } from '#protocol/services/config-api.ts';
-import type { ConfigMapping } from '#protocol/services/service-spec.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { hashText } from '../model/definitions.ts';
-import type { ConfigPin } from '../model/records.ts';
+import type { ConfigPin, Definition } from '../model/records.ts';
+import { isSecret, toSecretKey } from '../model/secrets.ts';
 import { RecordDirectory } from './record-directory.ts';
 
 export interface ConfigVersion extends Omit<ConfigVersionView, 'bytes'> {
   /** Orders the changes of all keys. */
   readonly sequence: number;
   readonly idempotencyKey?: string;
+  /** For a secret: the length of its value. */
+  readonly secretBytes?: number;
 }
 
 const refusal = { code: 'TOO_MANY_REQUESTS', remedy: 'remove a key first' } as const;
 const keyLimit = new SharedLimit({
-  what: 'configuration keys',
+  what: 'configuration keys and secrets',
   limit: limits.configKeys,
   ...refusal,
 });
@@ -75,11 +80,15 @@ export class ConfigStore {
     );
   }
 
+  findPinned({ key, sequence }: ConfigPin): ConfigVersion | undefined {
+    return this.listVersions(key).find((one) => one.sequence === sequence);
+  }
+
   /** Returns the key's pinned value, or without a pin its current one. Throws NO_CONFIG_KEY. */
   resolve(key: string, pins: readonly ConfigPin[]): string {
     const pin = pins.find((one) => one.key === key);
     if (pin === undefined) return this.get(key).value;
-    const found = this.listVersions(key).find(({ sequence }) => sequence === pin.sequence);
+    const found = this.findPinned(pin);
     if (found !== undefined) return found.value;
     throw new MesozooError(
       'NO_CONFIG_KEY',
@@ -87,14 +96,30 @@ export class ConfigStore {
     );
   }
 
-  /** Pins the current values of the keys whose changes are rolled out. Missing keys are skipped. */
-  pin(mappings: readonly ConfigMapping[]): ConfigPin[] {
-    return mappings
-      .filter(({ key, onChange }) => onChange === 'rollout' && this.byKey.has(key))
-      .map(({ key }) => {
+  /**
+   * Pins the current values of the secrets, and of the keys whose changes are rolled out. Missing
+   * ones are skipped.
+   */
+  pin({ settings, request }: Pick<Definition, 'settings' | 'request'>): ConfigPin[] {
+    const keys = settings.config.filter(({ onChange }) => onChange === 'rollout');
+    const secrets = new Set(request.namedSecrets?.map(({ name }) => toSecretKey(name)));
+    return [...keys.map(({ key }) => key), ...[...secrets].sort()]
+      .filter((key) => this.byKey.has(key))
+      .map((key) => {
         const { version, sequence, value } = this.get(key);
         return { key, version, sequence, digest: hashText(value) };
       });
+  }
+
+  /** Returns the definition with the current values of its named secrets. Its other pins stay. */
+  pinSecrets(definition: Definition): Definition {
+    const others = definition.pins.filter((pin) => !isSecret(pin));
+    return { ...definition, pins: [...others, ...this.pin(definition).filter(isSecret)] };
+  }
+
+  /** Whether the key has the pinned value, perhaps as another version. */
+  isCurrent({ key, digest }: ConfigPin): boolean {
+    return this.has(key) && hashText(this.get(key).value) === digest;
   }
 
   /**

@@ -213,7 +213,13 @@ export class ServiceStore {
     service.volatile.progress = undefined;
     this.inspected?.deployments.added(service);
     const used = [...service.deployments, ...listInstances(service)].map(({ version }) => version);
-    this.retainVersions(service, [...used, service.stableVersion, service.previousVersion]);
+    const { stableVersion, previousVersion, probation } = service;
+    this.retainVersions(service, [
+      ...used,
+      stableVersion,
+      previousVersion,
+      probation?.replacedVersion,
+    ]);
     if (typeof service.count === 'number') this.ends.deleteFrom(service, service.count);
     this.sendToService(service, 'DEPLOYMENT_STARTED');
   }

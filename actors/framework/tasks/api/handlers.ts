@@ -62,7 +62,9 @@ export function createTaskHandlers(
 ): EndpointHandlers<
   Exclude<
     BundledEndpoint,
-    EndpointsIn<'cron' | 'service' | 'config'> | 'agent.request.task' | 'agent.request.images'
+    | EndpointsIn<'cron' | 'service' | 'config' | 'secret'>
+    | 'agent.request.task'
+    | 'agent.request.images'
   >
 > {
   const { taskStore, lifecycle, metricsCollector, output, directories, deps, archiver, health } =

@@ -1,12 +1,14 @@
 /** Runs the instances of services as tasks. */
 
 import type { AttemptRelay } from '#actors/client/system/attempt-relay.ts';
+import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import type { ResourceRequest } from '#protocol/resources/resources.ts';
-import type { InstanceTasks } from '../../services/model/contract.ts';
+import type { InstanceTasks, SecretUser } from '../../services/model/contract.ts';
+import { listScheduledTasks } from '../cron/store.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
 import type { Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
@@ -16,13 +18,15 @@ import type { TaskComponents } from './components.ts';
 const TAIL_BYTES = 4096;
 
 export function createInstanceTasks(
-  { deps, admission, taskStore, lifecycle }: TaskComponents,
+  components: TaskComponents,
   submit: (submission: Submission) => Task,
 ): InstanceTasks {
+  const { deps, admission, taskStore, lifecycle } = components;
   const find = (taskId: string) => taskStore.get(taskId as TaskId);
   return {
     admit: (entrance, candidate, caller) => void admission.admit(entrance, candidate, caller),
     seal: (submission, next, refuse) => sealRequest(deps, submission, next, refuse),
+    listSecretUsers: () => listSecretUsers(components),
     getDemand(request) {
       const demand = toResourceRequest({ request, owner: LOCAL_USER });
       const resources = { ...fromMesos(demand.resources as never), ports: demand.port_count };
@@ -65,6 +69,14 @@ export function createInstanceTasks(
     },
     readTail: (taskId, stream, done) => readTail(deps.launches.relay, find(taskId), stream, done),
   };
+}
+
+function* listSecretUsers({ schedules, taskStore }: TaskComponents): Generator<SecretUser> {
+  for (const { name, definition } of schedules.store.byName.values())
+    for (const { request } of listScheduledTasks(definition))
+      yield { label: `schedule ${parseQualifiedName(name).name}`, request };
+  for (const { id, order, element, request } of taskStore.liveLimit.withNamedSecrets)
+    if (element === undefined) yield { label: `task ${order}`, taskId: id, request };
 }
 
 /** The first read returns the size of the stream, and a second one its end. */

@@ -9,13 +9,13 @@ import type { Task } from '../model/task.ts';
 
 /**
  * GPUs, ports and volumes are assigned to one attempt. A series is run again if its host crashes,
- * and goes on after a failure.
+ * and goes on after a failure. A named secret must have the value that it has at the start.
  */
 export function mayPrefetch(task: Task): boolean {
   const { request, element } = task;
   const { gang, volumes, stdin, terminal, constraints, resources } = request;
   return (
-    (gang ?? volumes ?? stdin ?? terminal) === undefined &&
+    (gang ?? volumes ?? stdin ?? terminal ?? request.namedSecrets) === undefined &&
     !resources.gpus &&
     countPorts(request) === 0 &&
     request.requeue !== false &&

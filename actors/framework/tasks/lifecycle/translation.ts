@@ -18,6 +18,7 @@ import {
   needsMpiGuard,
   STEP_PORTS,
 } from '#protocol/tasks/spec/mpi.ts';
+import { listSecretVariables } from '#protocol/tasks/spec/named-secrets.ts';
 import { UNLIMITED } from '#protocol/tasks/spec/task-limits.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import { taskInfo } from '../../sdk/task-info.ts';
@@ -83,7 +84,10 @@ function buildTraceVariables(task: Task): Readonly<Record<string, string>> | und
   const { trace, payload, request } = getSubmittedTask(task);
   if (trace === undefined) return undefined;
   const isSet = (name: string) =>
-    name in request.env || payload?.variables.includes(name) || payload?.secrets?.includes(name);
+    name in request.env ||
+    payload?.variables.includes(name) ||
+    payload?.secrets?.includes(name) ||
+    listSecretVariables(request).includes(name);
   if (isSet('TRACEPARENT')) return undefined;
   const { traceparent, tracestate } = trace;
   return {

@@ -16,6 +16,7 @@ const liveTaskLimit = new SharedLimit({
 export class LiveTaskLimit {
   /** The sets of secrets that live tasks use, by id. */
   readonly secretSets = new Map<string, { readonly owner: string; readonly tasks: number }>();
+  readonly withNamedSecrets = new Set<Task>();
   readonly counts = new OwnerCounts();
   private readonly getHolder: (owner: string) => Holder;
 
@@ -24,7 +25,10 @@ export class LiveTaskLimit {
   }
 
   /** Call with 1 when a task becomes live, and with -1 when it ends. */
-  count({ owner, array, payload }: Task, change: 1 | -1): void {
+  count(task: Task, change: 1 | -1): void {
+    const { owner, array, payload, request } = task;
+    if (change < 0) this.withNamedSecrets.delete(task);
+    else if (request.namedSecrets !== undefined) this.withNamedSecrets.add(task);
     this.counts.add(owner, change * getWeight(array));
     const id = payload?.secretsId;
     if (id === undefined) return;

@@ -27,18 +27,21 @@ import type { TaskStore } from '../store/task-store.ts';
 import { type Check, type Entrance, isExempt } from './entrances.ts';
 
 type Candidate = Pick<Task, 'owner' | 'request' | 'priorityMax'>;
+type RequireSecrets = (request: TaskRequest, owner: string) => void;
 type Applies = (check: Check) => boolean;
 
 export class Admission {
   private readonly deps: BundledDeps;
   private readonly taskStore: TaskStore;
+  private readonly requireSecrets: RequireSecrets;
   /**
    * A sender is the small task that calls a task's completion webhook. These are the ones that have
    * not ended, by owner.
    */
   private readonly senders = new Map<string, Set<Task>>();
 
-  constructor(deps: BundledDeps, taskStore: TaskStore) {
+  constructor(deps: BundledDeps, taskStore: TaskStore, requireSecrets: RequireSecrets) {
+    this.requireSecrets = requireSecrets;
     this.deps = deps;
     this.taskStore = taskStore;
     taskStore.changeListeners.push((task) => this.trackSender(task));
@@ -50,7 +53,7 @@ export class Admission {
    *
    * The owner's current permissions count, even if a schedule or a manager's retry triggers the
    * task. `caller` is whoever asks, by default the owner. Throws NOT_ALLOWED,
-   * BAD_REQUEST, NO_VOLUME, GANG_TOO_LARGE or TOO_MANY_REQUESTS.
+   * BAD_REQUEST, NO_VOLUME, NO_SECRET, PAYLOAD_TOO_LARGE, GANG_TOO_LARGE or TOO_MANY_REQUESTS.
    */
   admit(entrance: Entrance, candidate: Candidate, caller?: Caller): RecordedChanges | undefined {
     const { deps } = this;
@@ -64,6 +67,8 @@ export class Admission {
     this.authorizeCaller(caller ?? deps.getCaller(owner), request.queue, applies);
     if (applies('volumes') && request.volumes !== undefined)
       deps.checkVolumes(request.volumes, owner);
+    if (applies('secrets') && request.namedSecrets !== undefined)
+      this.requireSecrets(request, owner);
     const defaults = this.resolveDefaults(request, applies);
     if (applies('gangSize') && request.gang !== undefined) {
       // The directory is left out, because a host may lack it only for now.

@@ -30,6 +30,8 @@ export type Check =
   | 'defaultMemory'
   /** The task's volumes exist. */
   | 'volumes'
+  /** The task's named secrets exist, and belong to its owner. */
+  | 'secrets'
   /** A gang would fit on an idle cluster. */
   | 'gangSize';
 
@@ -76,7 +78,15 @@ export const entrances = {
   /** A submission whose idempotency key has a task already. */
   repeat: [
     {
-      from: ['usableRole', 'longestTime', 'defaultTime', 'defaultMemory', 'volumes', 'gangSize'],
+      from: [
+        'usableRole',
+        'longestTime',
+        'defaultTime',
+        'defaultMemory',
+        'volumes',
+        'secrets',
+        'gangSize',
+      ],
       because: 'it creates nothing, and must find its task whatever has changed since',
     },
   ],

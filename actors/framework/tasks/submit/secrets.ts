@@ -32,22 +32,11 @@ export function sealRequest(
     next(sealedRequest);
     return;
   }
-  secretStore.store(owner, secrets, (id) => {
-    try {
-      if (id instanceof MesozooError) throw id;
-      const payload = {
-        variables: [],
-        files: [],
-        ...sealedRequest.payload,
-        secrets: names,
-        secretsId: id,
-      };
-      next({ ...sealedRequest, payload });
-    } catch (error) {
-      if (!(error instanceof MesozooError)) throw error;
-      refuse(error);
-    }
-  });
+  const onStored = (secretsId: string) => {
+    const payload = { variables: [], files: [], ...sealedRequest.payload };
+    next({ ...sealedRequest, payload: { ...payload, secrets: names, secretsId } });
+  };
+  secretStore.store(owner, secrets, onStored, refuse);
 }
 
 /**

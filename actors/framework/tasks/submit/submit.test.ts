@@ -15,7 +15,7 @@ test('at the limit, a new task is rejected but a repeated submission succeeds', 
   const old = { id: deriveTaskId('old', 'local'), request: request({ idempotencyKey: 'old' }) };
   const liveLimit = new LiveTaskLimit((name) => ({ name, allowance: 'all' }));
   for (let count = 0; count < limits.tasksLive; count++)
-    liveLimit.count({ owner: 'local' } as Task, 1);
+    liveLimit.count({ owner: 'local', request: old.request } as Task, 1);
   const taskStore = {
     liveLimit,
     get: (id: string) => (id === old.id ? old : undefined),

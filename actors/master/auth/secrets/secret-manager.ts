@@ -4,9 +4,13 @@
  */
 
 import type { CoordClient } from '#actors/client/contract.ts';
-import type { SecretStorage, SecretsInUse } from '#actors/client/system/bundled-framework.ts';
+import type {
+  SecretDelivery,
+  SecretStorage,
+  SecretsInUse,
+} from '#actors/client/system/bundled-framework.ts';
 import type { Clock, Logger, Random, Timer, TrustedClock } from '#actors/ports/actor.ts';
-import type { Seal } from '#actors/shared/auth/seal.ts';
+import type { PayloadFile, Seal, TaskPayload } from '#actors/shared/auth/seal.ts';
 import {
   countEntries,
   type Holder,
@@ -15,6 +19,7 @@ import {
 } from '#actors/shared/auth/shared-limit.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
@@ -31,6 +36,7 @@ export interface SecretManagerDeps {
   readonly getHolder: (owner: string) => Holder;
 }
 
+type Variables = TaskPayload['variables'];
 type Done = (result: string | MesozooError) => void;
 
 interface Replication {
@@ -55,6 +61,8 @@ const REPLICATION_TIMEOUT_MS = 2_000;
  * starting.
  */
 const MISSING_TIMEOUT_MS = 60_000;
+/** Stands for the value of a named secret whose record is gone or unreadable. */
+const NO_SET = '0'.repeat(32);
 const COMPARE_AGAIN_MS = 1_000;
 const SWEEP_MS = 3_600_000;
 /** Short, so that a brief leadership sweeps too, and so does a host that is mostly suspended. */
@@ -99,8 +107,22 @@ export class SecretManager implements SecretStorage {
     this.scheduleSweep(0);
   }
 
-  store(owner: string, variables: Readonly<Record<string, string>>, done: Done): void {
+  store(
+    owner: string,
+    variables: Variables,
+    next: (id: string) => void,
+    refuse: (error: MesozooError) => void,
+  ): void {
     const { trustedClock, random, seal, copy } = this.deps;
+    const done: Done = (result) => {
+      try {
+        if (result instanceof MesozooError) throw result;
+        next(result);
+      } catch (error) {
+        if (!(error instanceof MesozooError)) throw error;
+        refuse(error);
+      }
+    };
     const sorted = Object.entries(variables).sort(([a], [b]) => (a < b ? -1 : 1));
     // The owner is part of the id; otherwise a user could test guesses against the ids of other
     // users' secrets.
@@ -122,21 +144,35 @@ export class SecretManager implements SecretStorage {
     }
   }
 
+  read(id: string): Variables | undefined {
+    const set = this.deps.copy.get(id);
+    return set && this.deps.seal.unseal(set.sealed)?.variables;
+  }
+
   /**
-   * Returns `info` with the sealed values of its secrets, or undefined while they are being fetched
-   * from other masters. After the timeout it returns `info` without them, and the agent rejects the
-   * launch.
+   * Returns the `info` of a submitted task's attempt with the sealed values of its secrets, or
+   * undefined while they are being fetched from other masters. After the timeout it returns `info`
+   * without them, and the agent rejects the launch.
    */
-  withValues(info: TaskInfo): TaskInfo | undefined {
+  withValues(info: TaskInfo, attemptId: AttemptId): TaskInfo | undefined {
     const { clock, copy } = this.deps;
-    const id = info.command?.secrets_id;
-    if (id === undefined) return info;
-    const set = copy.get(id);
-    if (set !== undefined) return { ...info, command: { ...info.command!, secrets: set.sealed } };
+    // Until the tasks are recovered, we cannot tell which named secrets the attempt needs.
+    if (this.inUse === undefined) return undefined;
+    const ownId = info.command?.secrets_id;
+    const named = this.inUse.listDeliveries(attemptId);
+    if (ownId === undefined && named.length === 0) return info;
+    const ids = named.map(({ id = NO_SET }) => id).concat(ownId ?? []);
+    const lacking = ids.find((id) => copy.get(id) === undefined);
+    if (lacking === undefined) {
+      const secrets = named.length > 0 ? this.combine(ownId, named) : copy.get(ownId!)!.sealed;
+      if (secrets !== undefined) return { ...info, command: { ...info.command!, secrets } };
+    }
+    const id = lacking ?? NO_SET;
     const nowMs = clock.monotonicMs();
     if (!this.missing.has(id)) this.missing.set(id, nowMs);
     this.compare();
-    return nowMs - this.missing.get(id)! < MISSING_TIMEOUT_MS ? undefined : info;
+    if (nowMs - this.missing.get(id)! < MISSING_TIMEOUT_MS) return undefined;
+    return { ...info, command: { ...info.command!, secrets_id: id } };
   }
 
   listProblems(): Iterable<Problem> {
@@ -152,6 +188,29 @@ export class SecretManager implements SecretStorage {
   end(): void {
     this.deps.copy.onStored = undefined;
     this.replications.clear();
+  }
+
+  /** Seals a task's own secrets and its named ones as one payload, unless a set cannot be opened. */
+  private combine(ownId: string | undefined, named: readonly SecretDelivery[]): string | undefined {
+    const own = ownId === undefined ? {} : this.read(ownId);
+    if (own === undefined) return undefined;
+    const variables = Object.entries(own);
+    const files: PayloadFile[] = [];
+    for (const { id, env, file } of named) {
+      const [value] = Object.values(this.read(id!) ?? {});
+      if (value === undefined) return undefined;
+      if (env !== undefined) variables.push([env, value]);
+      if (file !== undefined)
+        files.push({
+          path: file,
+          dataBase64: Buffer.from(value).toString('base64'),
+          executable: false,
+        });
+    }
+    return this.deps.seal.seal(
+      { variables: Object.fromEntries(variables), files },
+      this.deps.random,
+    );
   }
 
   private replicate(set: SecretSet, owner: string, done: Done): void {

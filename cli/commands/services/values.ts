@@ -1,0 +1,64 @@
+/** What `mesozoo config set` and `mesozoo secret set` have in common. */
+import { isUtf8 } from 'node:buffer';
+import { createReadStream } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { ConfigChangeReply } from '#protocol/services/config-api.ts';
+import type { Context } from '../../core/context.ts';
+import { printResult } from '../../core/print-result.ts';
+import { type FollowOptions, followDeployment, toExitCode } from '../../services/follow.ts';
+import { runUntilInterrupt } from '../../services/requests.ts';
+
+type Consumers = ConfigChangeReply['services'];
+
+/** Reads a file, or stdin for `-`. `remedy` is for a text that is too long. Throws BAD_ARGUMENT. */
+export async function readText(
+  context: Context,
+  file: string,
+  bytesMax: number,
+  remedy: string,
+): Promise<string> {
+  const refuse = (reason: string): never => {
+    throw new MesozooError('BAD_ARGUMENT', `${file === '-' ? 'stdin' : file} ${reason}`);
+  };
+  const bytes =
+    file === '-'
+      ? await context.readStdin()
+      : await buffer(createReadStream(file, { end: bytesMax })).catch((error: Error) =>
+          refuse(`cannot be read: ${error.message}`),
+        );
+  if (bytes.length > bytesMax) refuse(`has more than ${bytesMax} bytes: ${remedy}`);
+  if (!isUtf8(bytes) || bytes.includes(0)) refuse('is not UTF-8 text: encode it as base64 first');
+  return Buffer.from(bytes).toString();
+}
+
+export function formatConsumers(services: Consumers): string {
+  return services
+    .map(
+      ({ name, deployment }) =>
+        `${name} (${deployment ? `deployment ${deployment}` : 'no deployment'})`,
+    )
+    .join(', ');
+}
+
+/** Prints `text`, follows the deployments that a new value has started, and returns the exit code. */
+export async function followConsumers(
+  context: Context,
+  reply: { readonly services: Consumers },
+  { detach }: FollowOptions,
+  { text, afterFailure }: { readonly text: string; readonly afterFailure: string },
+): Promise<number> {
+  const started = reply.services.flatMap(({ name, deployment: number }) =>
+    number ? { name, number } : [],
+  );
+  if (detach) return printResult(context, reply, text);
+  if (!context.json) context.print(text);
+  const notice = 'the value is set, and the deployments continue; see: mesozoo service ls';
+  return runUntilInterrupt(context, notice, async (signal) => {
+    const results = await Promise.all(started.map((one) => followDeployment(context, one, signal)));
+    if (context.json) context.printJson({ ...reply, results });
+    if (results.some(({ deployment: { state } }) => state === 'rolledBack' || state === 'failed'))
+      context.report(afterFailure);
+    return toExitCode(results);
+  });
+}
