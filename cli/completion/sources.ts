@@ -51,6 +51,7 @@ export const sources: Readonly<Record<string, Source>> = {
   schedule: completeSchedules,
   service: completeServices,
   'config-key': completeConfigKeys,
+  'secret-name': completeSecrets,
   zone: () => toCandidates(['UTC', ...Intl.supportedValuesOf('timeZone')]),
   agent: completeAgents,
   path: completeZnodes,
@@ -120,6 +121,12 @@ async function completeConfigKeys({ connect }: SourceDeps): Promise<SourceResult
   const { call } = await connect();
   const { keys } = await call('config.list', {}, options);
   return toCandidates(keys.map(({ key }) => key));
+}
+
+async function completeSecrets({ connect }: SourceDeps): Promise<SourceResult> {
+  const { call } = await connect();
+  const { secrets } = await call('secret.list', {}, options);
+  return toCandidates(secrets.map(({ name }) => name));
 }
 
 async function completeVolumes({ connect }: SourceDeps): Promise<SourceResult> {

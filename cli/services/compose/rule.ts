@@ -16,8 +16,16 @@ export interface Project {
   readonly services: Readonly<Record<string, ComposeService>>;
   readonly networks?: Definitions<{ name?: string; internal?: boolean }>;
   readonly volumes?: Definitions<{ name?: string; external?: boolean }>;
-  readonly secrets?: Definitions<{ file?: string; content?: string; environment?: string }>;
+  readonly secrets?: Definitions<{
+    name?: string;
+    external?: boolean;
+    file?: string;
+    content?: string;
+    environment?: string;
+  }>;
   readonly configs?: Project['secrets'];
+  /** For each service, what a service file has as `secrets`. Compose has not checked it. */
+  readonly 'x-secrets'?: Readonly<Record<string, unknown>>;
 }
 
 /** The keys that the row of another key reads. */

@@ -1,4 +1,4 @@
-/** The keys of a Compose service that mount something. */
+/** The keys of a Compose service that mount something, or deliver secrets. */
 import { posix } from 'node:path';
 import { z } from 'zod';
 import { toPathVolumeName } from '#protocol/services/spec/image-volumes.ts';
@@ -12,6 +12,7 @@ import {
   type Project,
   type RuleContext,
   requireThisHost,
+  texts,
   toParameters,
 } from './rule.ts';
 
@@ -51,6 +52,8 @@ export const storageRules = {
   ),
   secrets: defineFileRule('secrets', '/run/secrets'),
   configs: defineFileRule('configs', '/'),
+  // Compose has no key that puts a secret into a variable.
+  'x-secrets': defineRule(texts, (secrets) => ({ secrets })),
 };
 
 /** Returns the variables whose values are the content of a secret or config. */
@@ -104,11 +107,20 @@ function translateMount(written: z.output<typeof mount>, context: RuleContext): 
   };
 }
 
-/** The content is part of the version, so a change is deployed and can be rolled back. */
+/**
+ * The content is part of the version, so a change is deployed. A rollback restores a config, but
+ * keeps the files in `secrets/`. An `external` secret is a named secret of the cluster.
+ */
 function defineFileRule(kind: 'secrets' | 'configs', directory: string) {
   return defineRule(z.array(grant), (grants, { project, local, note, refuse }) =>
     grants.map(({ source: name = '', target = name, ...permissions }, index) => {
-      const { file, environment, content } = project[kind]?.[name] ?? {};
+      const {
+        file,
+        environment,
+        content,
+        external,
+        name: fullName = name,
+      } = project[kind]?.[name] ?? {};
       for (const key of Object.keys(permissions))
         if (file !== undefined)
           note('ignored for a secret or config from a file, as under Compose', key);
@@ -126,7 +138,9 @@ function defineFileRule(kind: 'secrets' | 'configs', directory: string) {
         );
       const path = `${kind}/${name}`;
       return {
-        files: [file === undefined ? { path, data } : { path, source: file }],
+        ...(external
+          ? { namedSecrets: [{ name: fullName, file: path }] }
+          : { files: [file === undefined ? { path, data } : { path, source: file }] }),
         container: {
           mounts: [{ source: path, target: posix.resolve(directory, target), readOnly: true }],
         },

@@ -214,6 +214,25 @@ test.each<[object, string]>([
   expect(translate(web).issues.map(({ path }) => path.slice(2).join('.'))).toEqual([key]);
 });
 
+test('an external secret is a named one, and x-secrets puts one into a variable', () => {
+  const secrets = { key: { name: 'shop/key', external: true } };
+  const web = { secrets: [{ source: 'key' }, { source: 'key', target: '/key' }] };
+  const variables = ['PGPASSWORD=secret:shop/db-password'];
+  expect(translate({}, { 'x-secrets': variables }).issues).toMatchObject([{ path: ['x-secrets'] }]);
+  expect(translate({}, { 'x-secrets': { wbe: variables } }).notes[0]).toMatch(/enabled: wbe$/);
+  const [service] = read(web, { secrets, 'x-secrets': { web: variables } });
+  expect(service!.files).toBeUndefined();
+  expect(service).toMatchObject({
+    namedSecrets: [
+      { name: 'shop/key', file: 'secrets/key' },
+      { name: 'shop/db-password', env: 'PGPASSWORD' },
+    ],
+    container: {
+      mounts: [{ source: 'secrets/key', target: '/run/secrets/key' }, { target: '/key' }],
+    },
+  });
+});
+
 test('accepts a network that spells out what a bridge does anyway', () => {
   const networks = { default: { attachable: true, ipam: { driver: 'default' } } };
   expect(translate({}, { networks }).issues).toEqual([]);

@@ -40,17 +40,12 @@ export const rules: Readonly<Record<string, Rule>> = {
 
 const UNSUPPORTED = 'not supported: remove it';
 /** Several keys may ask for the same entry of these lists. */
-const SET_FIELDS = ['constraints', 'files'];
+const SET_FIELDS = ['constraints', 'files', 'namedSecrets'];
 
 const fragmentSchema = serviceFields.partial();
 const definitions = (shape: z.ZodRawShape) =>
   z.record(z.string(), allowKeys({ name: z.string(), ...shape }));
-const contents = definitions({
-  file: z.string(),
-  content: z.string(),
-  environment: z.string(),
-  external: z.literal(false, 'not supported: give file or environment'),
-});
+const contents = { file: z.string(), content: z.string(), environment: z.string() };
 const projectSchema = allowKeys({
   name: z.string(),
   services: z.unknown(),
@@ -69,8 +64,11 @@ const projectSchema = allowKeys({
     external: z.boolean(),
     driver_opts: refuseWith('mount a directory of the host instead'),
   }),
-  secrets: contents,
-  configs: contents,
+  secrets: definitions({ ...contents, external: z.boolean() }),
+  configs: definitions({
+    ...contents,
+    external: z.literal(false, 'not supported: give file or environment'),
+  }),
 });
 
 interface Findings {
@@ -182,6 +180,12 @@ function findProjectIssues(project: Project, note: RuleContext['note']): FieldIs
         });
     }
   }
+  const variables = z.record(z.string(), z.unknown(), 'expected a list for each service').nullish();
+  const { data, error } = variables.safeParse(project['x-secrets']);
+  if (error) issues.push({ path: ['x-secrets'], message: error.issues[0]!.message });
+  // The service may belong to a profile that is not enabled.
+  for (const name of Object.keys(data ?? {}).filter((one) => !Object.hasOwn(project.services, one)))
+    note('ignored in x-secrets, because no such service is enabled', name);
   if (Object.keys(project.services).length === 0)
     issues.push({ path: ['services'], message: 'none is enabled: add one, or pass --profile' });
   return issues;
@@ -192,7 +196,11 @@ function translateService(
   { issues, origins }: Findings,
 ): Fragment {
   const { project, name } = context;
-  const service = dropUnsetKeys(project.services[name]);
+  const service: Record<string, unknown> = {
+    ...dropUnsetKeys(project.services[name]),
+    // It is written at the top level, because Compose's JSON leaves out a service's `x-` keys.
+    'x-secrets': project['x-secrets']?.[name] ?? undefined,
+  };
   for (const key of Object.keys(service).filter((one) => !Object.hasOwn(rules, one)))
     issues.push({ path: ['services', name, key], message: UNSUPPORTED });
   const fragments = Object.entries(rules).flatMap(([key, rule]) => {

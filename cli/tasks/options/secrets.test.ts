@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { findExposedSecret, readSecrets } from './secrets.ts';
+import { findExposedSecret, readSecrets, toSecretFields } from './secrets.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-secrets-'));
 writeFileSync(join(directory, 'text'), 'two\nlines\n');
@@ -30,4 +30,15 @@ it('detects a secret that the shell has expanded into the command', () => {
   const secrets = { SHORT: 'curl', TOKEN: 'with "quotes"' };
   expect(findExposedSecret({ command: 'curl $TOKEN' }, secrets)).toBeUndefined();
   expect(findExposedSecret({ command: 'curl with "quotes"' }, secrets)).toBe('TOKEN');
+});
+
+test('a secret of the cluster is sent by name', () => {
+  const sources = readSecrets(['A', 'B=secret:shop/b'], { A: 'a' }, String);
+  expect(toSecretFields(sources, [{ name: 'key', file: 'key.pem' }])).toEqual({
+    secrets: { A: 'a' },
+    namedSecrets: [
+      { name: 'key', file: 'key.pem' },
+      { name: 'shop/b', env: 'B' },
+    ],
+  });
 });

@@ -14,7 +14,7 @@ export function checkRelativeMounts(file: WrittenService, service: Service | und
   if (request.uris?.length) return;
   const provided = [
     ...(request.files ?? []).map(({ path }) => path),
-    ...settings.config.flatMap((mapping) => mapping.file ?? []),
+    ...[...settings.config, ...(request.namedSecrets ?? [])].flatMap(({ file }) => file ?? []),
   ];
   const existing = (service ? listLiveVersions(service) : []).flatMap(listSandboxMounts);
   for (const { field, source, target } of listSandboxMounts(file)) {
