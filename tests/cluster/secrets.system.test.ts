@@ -88,7 +88,11 @@ it('a secret reaches tasks, jobs, schedules and services, before and after a fai
     PRINT_HASH,
   );
 
+  await mesozoo('secret', 'set', 'shop/token', '--from', 'token');
+
   await cluster.kill(await cluster.leadingMaster());
+  const named = ['--secret', 'TOKEN=secret:shop/token', '--export', 'NONE'];
+  expect(await mesozoo('submit', ...named, '--', PRINT_HASH)).toContain(VALUE_HASH);
   await mesozoo('release', 'later');
   await mesozoo('wait', 'later');
   expect((await mesozoo('logs', 'later')).split(VALUE_HASH)).toHaveLength(4);
@@ -103,7 +107,13 @@ it('a secret appears in no file, znode, listing, event or process argument', asy
   const longTaskArgs = ['-d', '-n', 'long', '--secret', 'TOKEN', '--health-cmd', 'true'];
   await mesozoo('submit', ...longTaskArgs, '--', `${PRINT_HASH}; sleep 600`);
   while (!(await mesozoo('logs', 'long').catch(() => '')).includes(VALUE_HASH)) await pause(100);
-  for (const line of ['ps -a --json', 'explain long', 'cron show daily --json', 'audit --json'])
+  for (const line of [
+    'ps -a --json',
+    'explain long',
+    'cron show daily --json',
+    'audit --json',
+    'secret ls --json',
+  ])
     await mesozoo(...line.split(' '));
   for (const port of [...cluster.httpPorts.masters, ...cluster.httpPorts.agents])
     published.push(

@@ -32,7 +32,7 @@ it('detects a secret that the shell has expanded into the command', () => {
   expect(findExposedSecret({ command: 'curl with "quotes"' }, secrets)).toBe('TOKEN');
 });
 
-test('a secret of the cluster is sent by name', () => {
+it('a secret of the cluster is sent by name', () => {
   const sources = readSecrets(['A', 'B=secret:shop/b'], { A: 'a' }, String);
   expect(toSecretFields(sources, [{ name: 'key', file: 'key.pem' }])).toEqual({
     secrets: { A: 'a' },

@@ -39,6 +39,35 @@ describe('a Compose file', { concurrent: true, timeout: 900_000 }, () => {
     },
   );
 
+  test('gets an external secret as a file and as a variable, and keeps it in a rollback', async () => {
+    const apply = (tag: number) => {
+      const cwd = host.write('vault', {
+        'compose.yaml': `
+services:
+  web:
+    image: proxy:${tag}
+    user: "1234"
+    command: [sh, -c, "trap exit TERM; sleep 100000 & wait"]
+    healthcheck: { test: "true", interval: 1s }
+    labels: [vault=yes]
+    secrets: [password]
+secrets: { password: { external: true, name: vault/password } }
+x-secrets: { web: [PASSWORD=secret:vault/password] }`,
+      });
+      return host.shell('mesozoo service apply compose.yaml', { cwd });
+    };
+    await expect(apply(1)).rejects.toThrow('there is no secret vault/password');
+    await host.shell('echo old | mesozoo secret set vault/password');
+    await apply(1);
+    await apply(2);
+    await host.shell('echo new | mesozoo secret set vault/password');
+    await host.mesozoo('service', 'rollback', 'vault-web');
+    const script = 'echo $PASSWORD $(cat /run/secrets/password)';
+    expect(await host.shell(`docker exec $(docker ps -lqf label=vault) sh -c '${script}'`)).toBe(
+      'new new\n',
+    );
+  });
+
   test('keeps the host names of its replicas, under which they resolve', async () => {
     const apply = (tag: number) => {
       const cwd = host.write('named', {
