@@ -6,6 +6,8 @@ import { MesozooError } from './errors.ts';
 
 const QUOTED_LENGTH_MAX = 100;
 const SECRET_FIELDS = ['sealedEnv', 'secrets', 'notify', 'url'];
+/** Of `mz.secret.set`. Fields of this name below the top level are not secret. */
+const SECRET_VALUE_FIELD = 'value';
 
 /** Parses the input with one of our own schemas. Throws BAD_REQUEST or UNKNOWN_FIELD. */
 export function parseRequest<Schema extends z.ZodType>(
@@ -45,7 +47,9 @@ function formatIssue(issue: z.core.$ZodIssue, input: unknown): string {
   const value = getValueAt(input, issue.path);
   if (value === undefined) return `the field ${name} is missing: ${formatExpected(issue)}`;
   // A rejection may be published as an event, so it must not quote secrets.
-  const isSecret = SECRET_FIELDS.some((field) => issue.path.includes(field));
+  const isSecret =
+    issue.path[0] === SECRET_VALUE_FIELD ||
+    SECRET_FIELDS.some((field) => issue.path.includes(field));
   const suffix = isSecret ? '' : ` (given: ${quoteValue(value)})`;
   return `the field ${name} is not valid: ${issue.message}${suffix}`;
 }

@@ -86,13 +86,13 @@ test('no reply and no znode has a value or its plain digest, and changes are aud
   const ids = Array.from(records.matchAll(/"value":"([0-9a-f]{32})"/g), ([, id]) => id!);
   expect(ids).toHaveLength(2);
   const shown = JSON.stringify([replies, [...users.readableTree()]]);
-  for (const id of ids) expect(shown).not.toContain(id);
+  expect(ids.filter((id) => shown.includes(id))).toEqual([]);
   const digests = [VALUE, `${VALUE}-2`].flatMap((value) =>
     (['hex', 'base64url'] as const).map((form) =>
       createHash('sha256').update(value).digest(form).slice(0, 16),
     ),
   );
-  for (const text of [VALUE, ...digests]) expect(shown + records).not.toContain(text);
+  expect([VALUE, ...digests].filter((text) => (shown + records).includes(text))).toEqual([]);
 
   const entries: AuditEntry[] = users.do('local', 'user.audit').entries;
   expect(
