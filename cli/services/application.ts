@@ -8,7 +8,7 @@ import { printResult } from '../core/print-result.ts';
 import { NoteSummary } from './file/notes.ts';
 import type { ServiceFile } from './file/service-file.ts';
 import { type FollowOptions, followChange } from './follow.ts';
-import { formatMessage, formatPlan } from './format.ts';
+import { formatMessage, formatPlan, formatScheduleChange } from './format.ts';
 import { reportLeftovers } from './leftovers.ts';
 import { type OwnerOptions, requireApplicationOwner } from './owner.ts';
 import { send } from './requests.ts';
@@ -26,7 +26,10 @@ export async function applyFile(
     return followChange(context, reply, options);
   }
   await reportLeftovers(context, services);
-  const reply = await locateError(file, send(context, 'service.applyAll', { services }));
+  const { schedules } = file;
+  const reply = await locateError(file, send(context, 'service.applyAll', { services, schedules }));
+  for (const change of reply.schedules ?? [])
+    if (change.action !== 'none') context.report(formatScheduleChange(change, 'is'));
   const repeatedNotes = new NoteSummary();
   const code = await followAll(context, reply.services, (own, change) =>
     followChange(own, change, options, repeatedNotes),
@@ -45,10 +48,15 @@ export async function planFile(
   await requireApplicationOwner(context, file.application, options);
   await reportLeftovers(context, services);
   const reply = file.isApplication
-    ? await locateError(file, send(context, 'service.planAll', { services }))
+    ? await locateError(
+        file,
+        send(context, 'service.planAll', { services, schedules: file.schedules }),
+      )
     : await locateError(file, send(context, 'service.plan', services[0]!));
   const plans = 'services' in reply ? reply.services : [reply];
-  printResult(context, reply, plans.map(formatPlan).join('\n'));
+  const changes = ('services' in reply && reply.schedules) || [];
+  const lines = changes.map((change) => `${formatScheduleChange(change, 'would be')}\n`).join('');
+  printResult(context, reply, [...plans.map(formatPlan), lines].filter(Boolean).join('\n'));
   for (const { name, errors, fits } of plans) {
     for (const error of errors)
       context.report(`mesozoo: apply would be refused: ${formatMessage(file.locate(error, name))}`);

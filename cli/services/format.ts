@@ -12,6 +12,7 @@ import type {
   InstanceFailure,
   InstanceState,
   InstanceView,
+  ScheduleChange,
   ServicePlan,
   ServiceState,
   ServiceStatus,
@@ -225,6 +226,14 @@ export function formatHistory(deployments: readonly DeploymentView[], coloured: 
 /** Abbreviates the hash as Docker does. */
 function formatImage({ image }: DeploymentView): string | undefined {
   return image && `${image.name.split('@')[0]}@${image.reference.split(':').at(-1)!.slice(0, 12)}`;
+}
+
+export function formatScheduleChange(
+  { name, action, cron, timeZone }: ScheduleChange,
+  verb: 'is' | 'would be',
+): string {
+  const outcome = { create: 'created', update: 'updated', remove: 'removed', none: 'unchanged' };
+  return sanitize(`the schedule ${name} (${cron}, ${timeZone}) ${verb} ${outcome[action]}`);
 }
 
 export function formatPlan(plan: ServicePlan): string {

@@ -23,3 +23,9 @@ services:
       AUDIENCE: ${{ var.AUDIENCE }}
     resources: *small
     ports: [{ name: http, listen: 8700 }]
+schedules:
+  report:
+    cron: '30 2 * * *'
+    service: web
+    command: echo reporting to $AUDIENCE
+    timeoutSeconds: 600

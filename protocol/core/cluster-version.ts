@@ -30,6 +30,7 @@ const features = {
   namedSecrets: { since: '1.4', name: 'a named secret' },
   userExpiry: { since: '1.4', name: "the expiry of removed users' records" },
   volumeMoves: { since: '1.4', name: 'moving a volume' },
+  serviceSchedules: { since: '1.4', name: "an application's schedule" },
 } as const satisfies Record<string, Gate>;
 export type Feature = keyof typeof features;
 

@@ -293,6 +293,8 @@ export const limits = {
   dependenciesPerService: 32,
   /** The services of a file are checked and stored in one turn. */
   servicesPerFile: 100,
+  /** All are validated in one turn. */
+  schedulesPerFile: 100,
   /** Each `${{ config.… }}` or `${{ secret.… }}` can expand to 64 KiB on the agent. */
   valueReferencesPerService: 100,
   /** Tasks that one request retries; their payloads are read first, and held in memory. */

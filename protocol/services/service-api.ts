@@ -5,33 +5,50 @@
 import { z } from 'zod';
 import { defineEndpoint, replyType } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
+import { submitRequest } from '../tasks/task-request.ts';
 import { idempotencyKey } from './config-api.ts';
 import { type IngressView, ingressChange } from './ingress.ts';
 import { instanceCount, serviceSpec } from './service-spec.ts';
 import type {
   DeploymentView,
   InstanceOutput,
+  ScheduleChange,
   ServiceChangeReply,
   ServiceDefinition,
   ServicePlan,
   ServiceStatus,
   ServiceSummary,
 } from './service-views.ts';
+import { findUnknownServices, serviceSchedules } from './spec/commands.ts';
 import { serviceName } from './spec/names.ts';
 
 const name = serviceName.describe("The service's name");
 
-const application = z.strictObject({
-  services: z
-    .array(serviceSpec)
-    .min(1)
-    .max(limits.servicesPerFile)
-    .refine(
-      (services) => new Set(services.map((one) => one.name)).size === services.length,
-      'two services have the same name',
-    )
-    .describe('Each as for `service.apply`'),
-});
+const application = z
+  .strictObject({
+    services: z
+      .array(serviceSpec)
+      .min(1)
+      .max(limits.servicesPerFile)
+      .refine(
+        (services) => new Set(services.map((one) => one.name)).size === services.length,
+        'two services have the same name',
+      )
+      .describe('Each as for `service.apply`'),
+    schedules: serviceSchedules
+      .default({})
+      .describe(
+        'All schedules of these services and of their application, by full name; the others are removed',
+      ),
+  })
+  .superRefine(({ services, schedules }, context) => {
+    if (context.issues.length > 0) return;
+    for (const { path, message } of findUnknownServices(
+      schedules,
+      services.map((one) => one.name),
+    ))
+      context.addIssue({ code: 'custom', path: ['schedules', ...path], message });
+  });
 
 const read = { permission: 'user', audit: 'none', webUi: true } as const;
 const change = {
@@ -64,7 +81,7 @@ export const serviceEndpoints = {
     description:
       'Applies several services, or none if one is refused. Each deployment waits for those of its dependencies.',
     request: application,
-    reply: replyType<{ services: ServiceChangeReply[] }>(),
+    reply: replyType<{ services: ServiceChangeReply[]; schedules?: ScheduleChange[] }>(),
     permission: 'object',
     audit: (request) => ({ target: request.services.map((one) => one.name).join(',') }),
     webUi: false,
@@ -73,7 +90,7 @@ export const serviceEndpoints = {
   'service.planAll': defineEndpoint({
     description: 'Reports what `service.applyAll` would do, and changes nothing.',
     request: application,
-    reply: replyType<{ services: ServicePlan[] }>(),
+    reply: replyType<{ services: ServicePlan[]; schedules?: ScheduleChange[] }>(),
     permission: 'object',
     audit: 'none',
     webUi: false,
@@ -158,8 +175,9 @@ export const serviceEndpoints = {
       argv: serviceSpec.shape.argv
         .unwrap()
         .describe('A program and its arguments, taken literally'),
+      lease: submitRequest.shape.lease,
     }),
-    reply: replyType<{ taskId: string }>(),
+    reply: replyType<{ taskId: string; number: number }>(),
     permission: 'object',
     audit: (request) => ({ target: request.name }),
     webUi: false,
@@ -198,7 +216,8 @@ export const serviceEndpoints = {
   }),
   'service.remove': defineEndpoint({
     ...change,
-    description: 'Stops all instances, and then removes the service. Its volumes remain.',
+    description:
+      'Stops all instances, and then removes the service and its schedules. Its volumes remain.',
     request: z.strictObject({ name }),
   }),
 };

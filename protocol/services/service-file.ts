@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import { extensionKey, jobSecrets, schemaLocation } from '../tasks/job-file.ts';
 import { serviceSpec } from './service-spec.ts';
+import { serviceSchedules } from './spec/commands.ts';
 import { applicationName, serviceName } from './spec/names.ts';
 import { applicationNetworks } from './spec/networks.ts';
 import { applicationVolumes } from './spec/volumes.ts';
@@ -66,6 +67,9 @@ export function buildApplicationSchema<Service extends z.ZodType>(service: Servi
         `expected 1 to ${limits.servicesPerFile} services`,
       )
       .describe('The services of an application, by name'),
+    schedules: serviceSchedules
+      .optional()
+      .describe('Commands that run periodically with the settings of a service, by name'),
   });
 }
 

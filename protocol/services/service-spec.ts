@@ -6,7 +6,6 @@
 import { z } from 'zod';
 import { AUTO, orAuto } from '../core/auto.ts';
 import { limits } from '../core/limits.ts';
-import { resourceRequest } from '../resources/resources.ts';
 import { arePathsDisjoint } from '../resources/volumes.ts';
 import { probeKinds } from '../tasks/spec/check-kinds.ts';
 import { countPorts } from '../tasks/spec/container-request.ts';
@@ -32,6 +31,7 @@ import {
 } from './network-spec.ts';
 import type { PortSettings } from './ports.ts';
 import { describeInterpolation, findReferenceErrors, type Interpolation } from './references.ts';
+import { commandResources, hasOneCommand } from './spec/commands.ts';
 import { runAs } from './spec/container-user.ts';
 import { hasVolumes } from './spec/image-volumes.ts';
 import {
@@ -117,19 +117,9 @@ const beforeDeploy = z
     command: submitRequest.shape.command,
     argv: submitRequest.shape.argv,
     timeoutSeconds: seconds.gt(0).default(600).describe('The time limit, from its start'),
-    resources: z
-      .strictObject({
-        cpus: resourceRequest.shape.cpus.unwrap(),
-        mem: resourceRequest.shape.mem.unwrap(),
-      })
-      .partial()
-      .optional()
-      .describe('Default: those of an instance'),
+    resources: commandResources,
   })
-  .refine(
-    ({ command, argv }) => (command === undefined) !== (argv === undefined),
-    'give either command or argv',
-  );
+  .refine(hasOneCommand, 'give either command or argv');
 
 const file = submitRequest.shape.files.unwrap().element.extend({
   template: z.boolean().optional().describe('References `${{ … }}` in the text are filled in'),

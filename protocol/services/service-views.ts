@@ -248,6 +248,14 @@ export interface ServiceChangeReply {
   readonly notes?: readonly string[];
 }
 
+/** What `service.applyAll` does to one schedule. */
+export interface ScheduleChange {
+  readonly name: string;
+  readonly action: 'create' | 'update' | 'remove' | 'none';
+  readonly cron: string;
+  readonly timeZone: string;
+}
+
 export interface ServicePlan {
   readonly name: string;
   readonly action: 'create' | 'update' | 'none';

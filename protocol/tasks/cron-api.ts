@@ -32,34 +32,37 @@ const SINGLE_RUN_FIELDS = [
 const jobTask = z.strictObject({ task: submitRequest, dependsOn: jobDependencies });
 export type ScheduledJobTask = z.output<typeof jobTask>;
 
+/** When a schedule runs. An application's schedules have these fields too. */
+export const timingFields = {
+  schedule: z
+    .string()
+    .min(1)
+    .max(256)
+    .describe(
+      'As in crontab(5): `30 2 * * mon-fri`, `@daily`; with six fields, the first is seconds',
+    ),
+  timeZone: z
+    .string()
+    .min(1)
+    .max(64)
+    .default('UTC')
+    .describe('An IANA time zone name: `Europe/Berlin`'),
+  missed: z
+    .enum(['once', 'skip'])
+    .default('once')
+    .describe('Runs that were due while there was no leader: run once to catch up, or skip them'),
+  overlap: z
+    .boolean()
+    .default(false)
+    .describe('Lets a run start while the previous one is still running; otherwise it is skipped'),
+};
+
 const add = z
   .strictObject({
     name: name
       .optional()
       .describe("The schedule's name, unique per owner; default: the (first) task's name"),
-    schedule: z
-      .string()
-      .min(1)
-      .max(256)
-      .describe(
-        'As in crontab(5): `30 2 * * mon-fri`, `@daily`; with six fields, the first is seconds',
-      ),
-    timeZone: z
-      .string()
-      .min(1)
-      .max(64)
-      .default('UTC')
-      .describe('An IANA time zone name: `Europe/Berlin`'),
-    missed: z
-      .enum(['once', 'skip'])
-      .default('once')
-      .describe('Runs that were due while there was no leader: run once to catch up, or skip them'),
-    overlap: z
-      .boolean()
-      .default(false)
-      .describe(
-        'Lets a run start while the previous one is still running; otherwise it is skipped',
-      ),
+    ...timingFields,
     replace: z.boolean().default(false).describe('Replaces an existing schedule of this name'),
     task: submitRequest
       .optional()
@@ -199,6 +202,13 @@ export interface ScheduleView
   readonly id: string;
   readonly name: string;
   readonly owner: string;
+  /**
+   * Set if an application's file declares the schedule. Each run is built from the last good
+   * version of this service, and `task` has only its name, command, role and time limit.
+   */
+  readonly service?: string | undefined;
+  /** With `service`: what a run requests instead of an instance's cpus and memory (MiB). */
+  readonly resources?: { cpus?: number | undefined; mem?: number | undefined } | undefined;
   /** For a job: its first task. */
   readonly task: TaskRequest;
   /** Set if the schedule runs several tasks. */

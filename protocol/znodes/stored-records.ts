@@ -183,6 +183,7 @@ const scheduledTask = record({
 export const storedSchedule = record({
   submission: scheduledTask,
   others: optional(list(scheduledTask)),
+  service: optional(anyText),
 });
 export const storedProgress = record({
   runs: anyNumber,

@@ -58,6 +58,8 @@ export interface SocketOptions extends ConnectionOptions {
   readonly onData: () => void;
   /** With TLS 1.3 a server rejects a certificate after the handshake; the package only times out. */
   readonly onSocketError?: (error: Error) => void;
+  /** Called for each failed TLS handshake. */
+  readonly onTlsError?: (error: Error | undefined) => void;
   /** `tls` applies only if the server offers TLS. */
   readonly isTlsOptional?: boolean | undefined;
   /** The configured servers, if they differ from `servers`. */
@@ -96,7 +98,11 @@ class SocketTransport extends NodeTransport {
     // The package has no listener while it reads the files, so a reset would end the process.
     this.socket.on('error', () => undefined);
     this.options = { ...this.options, tls: this.tlsOptions };
-    return super.startTLS();
+    return super.startTLS().catch((error: Error) => {
+      // Of several servers, the package reports only the failure of the last one that it has tried.
+      (this.options as Partial<SocketOptions>).onTlsError?.(error);
+      throw error;
+    });
   }
 
   /** The package's own dial could not be abandoned. */

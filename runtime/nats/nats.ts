@@ -111,9 +111,12 @@ export async function connectWithRetries(
         timeout: Math.min(DIAL_TIMEOUT_MS, options.firstConnectTimeoutMs ?? DIAL_TIMEOUT_MS),
         onData,
         onSocketError: (error) => {
-          // Of several servers, one may be down or gone for good. Its error must not hide that we do
-          // not trust the others.
-          if (!isUntrustedCertificate(socketError)) socketError = error;
+          socketError = error;
+        },
+        // Of several servers, one may be down or gone for good. Its error must not hide that we do
+        // not trust the others.
+        onTlsError: (error) => {
+          if (isUntrustedCertificate(error)) socketError = error;
         },
         reconnect: true,
         maxReconnectAttempts: -1,

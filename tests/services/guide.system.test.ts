@@ -3,7 +3,7 @@
  * Only the two ports differ. In a guide's output, "…" matches any text, and alone any lines.
  */
 import { execFile } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createCommandRunners } from '../cluster/command-runner.ts';
@@ -72,6 +72,34 @@ test.each([
   },
   600_000,
 );
+
+test('the command of service run ends with it, and that of a schedule at its time limit', async () => {
+  const command = 'echo pid $$; exec sleep 1000';
+  const host = {
+    command: 'exec sleep 1000',
+    resources: { cpus: 0.1 },
+    update: { minReadySeconds: 0 },
+  };
+  const schedules = { hang: { cron: '@yearly', service: 'host', command, timeoutSeconds: 1 } };
+  const apply = mesozoo('pipe', 'service', 'apply', '-');
+  apply.child.stdin!.end(JSON.stringify({ name: 'ends', services: { host }, schedules }));
+  expect(await apply.exit, apply.output).toBe(0);
+
+  const endBy = async (signal: NodeJS.Signals) => {
+    const run = mesozoo('ignore', 'service', 'run', 'ends-host', '--', 'sh', '-c', command);
+    await run.waitForOutput(/pid \d+\n/);
+    const path = `/proc/${/pid (\d+)/.exec(run.output)![1]}`;
+    expect(existsSync(path)).toBe(true);
+    run.child.kill(signal);
+    await expect.poll(() => existsSync(path), { timeout: 90_000, message: signal }).toBe(false);
+  };
+  await Promise.all((['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGKILL'] as const).map(endBy));
+
+  const scheduled = mesozoo('ignore', 'cron', 'run', '--wait', 'ends-hang');
+  expect(await scheduled.exit).not.toBe(0);
+  expect(scheduled.output).toMatch(/\(ends-hang\).*(time limit|timed out)/);
+  expect(await mesozoo('ignore', 'service', 'rm', '--application', 'ends').exit).toBe(0);
+}, 240_000);
 
 test('apply and logs --follow continue after the master is killed', async () => {
   const gate = join(directory, 'gate');

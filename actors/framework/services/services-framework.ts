@@ -21,6 +21,7 @@ import type { MetricFamily } from '../../shared/prometheus.ts';
 import type { EndpointHandlers, EndpointsIn } from '../../shared/scheduler/handlers.ts';
 import { listDomainShareProblems } from './admission/domains.ts';
 import { listShareProblems } from './admission/shares.ts';
+import { createScheduledServices } from './api/commands.ts';
 import { createConfigHandlers } from './api/config-handlers.ts';
 import { createSecretHandlers } from './api/secret-handlers.ts';
 import { createServiceHandlers } from './api/service-handlers.ts';
@@ -29,7 +30,7 @@ import { IngressController } from './ingress/controller.ts';
 import { listIngressProblems } from './ingress/views.ts';
 import { markForShutdown } from './instances/agent-shutdown.ts';
 import { InstancePreemption } from './instances/preemption.ts';
-import type { ServiceDeps } from './model/contract.ts';
+import type { ScheduledServices, ServiceDeps } from './model/contract.ts';
 import {
   getCommandPlaceId,
   getPlaceId,
@@ -65,6 +66,7 @@ const PASSES_PER_TURN = 3;
 export class ServicesFramework implements ServiceListener {
   readonly handlers: EndpointHandlers<EndpointsIn<'service' | 'config' | 'secret'>>;
   readonly store: ServiceStore;
+  readonly scheduled: ScheduledServices;
   private readonly deps: Deps;
   private readonly registry: ServiceRegistry;
   private readonly timers: ServiceTimers;
@@ -85,6 +87,7 @@ export class ServicesFramework implements ServiceListener {
     const onWritten = () => this.onProxyReport();
     this.registry = new ServiceRegistry({ ...ports, client, acl, afterSend, onWritten });
     this.deps = { ...deps, store: this.store, timers: this.timers };
+    this.scheduled = createScheduledServices(this.deps);
     this.reconciler = new Reconciler(this.deps, this.registry);
     this.preemption = new InstancePreemption(this.deps);
     const { deployments } = this.reconciler;

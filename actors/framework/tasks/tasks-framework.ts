@@ -38,6 +38,7 @@ import { acceptOwnJobRequests } from './api/own-job.ts';
 import { acceptTaskNumbers, resolveTaskId } from './api/task-numbers.ts';
 import { NotificationController } from './completion/notifications.ts';
 import { WaitRegistry } from './completion/waits.ts';
+import { ApplicationSchedules } from './cron/declared.ts';
 import { buildSuccessMetric } from './cron/outcomes.ts';
 import { getOwner } from './cron/runs.ts';
 import { CronScheduler } from './cron/schedules.ts';
@@ -177,16 +178,18 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     const submitDeps = { ...deps, ...deps.ports, admission, taskStore, lifecycle };
     const submitAs = (entrance: Entrance) => (submission: Submission) =>
       submitTask(submitDeps, entrance, submission);
-    const tasks = createInstanceTasks(this, submitAs('serviceTask'));
-    this.services = new ServicesFramework({ ...deps, tasks });
-    taskStore.changeListeners.push(({ id }) => this.services.onTaskChanged(id));
     this.schedules = new CronScheduler({
       ...readerDeps,
       taskStore,
       admission,
       submit: submitAs('scheduledRun'),
       kill: (task) => this.lifecycle.kill(task, undefined),
+      getServices: () => this.services.scheduled,
     });
+    const tasks = createInstanceTasks(this, submitAs('serviceTask'));
+    const schedules = new ApplicationSchedules(deps, admission, this.schedules);
+    this.services = new ServicesFramework({ ...deps, tasks, schedules });
+    taskStore.changeListeners.push(({ id }) => this.services.onTaskChanged(id));
     this.notifications = new NotificationController(taskStore, submitAs('notification'));
     this.waits = new WaitRegistry(clock, taskStore);
     this.scans = new TimeSlicer(clock);

@@ -69,7 +69,7 @@ Examples:
   const run = addSubcommand(
     service,
     'run',
-    "run one command with a service's image, files, variables and secrets",
+    "run one command with a service's image, files, variables and secrets; it ends with this command",
     ['web -- ./manage.py createsuperuser --noinput'],
   )
     .argument(...serviceArgument)

@@ -1,15 +1,16 @@
 /** `mesozoo cron`: manages schedules, from which the master submits tasks periodically. */
 
 import { parse } from 'node:path';
-import { Command, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ScheduleInput, ScheduleView } from '#protocol/tasks/cron-api.ts';
+import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { deriveTaskName } from '#protocol/tasks/text/parse-values.ts';
-import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import { formatTaskNumber, type TaskRef } from '#protocol/tasks/text/task-label.ts';
 import { readAllPages } from '#runtime/nats/pages.ts';
 import { abbreviateTaskIds } from '../../core/abbreviate.ts';
 import type { Context } from '../../core/context.ts';
-import { exitCodes } from '../../core/exit-codes.ts';
+import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
@@ -17,11 +18,13 @@ import { sanitize } from '../../format/sanitize.ts';
 import { formatPairs, formatTable } from '../../format/table.ts';
 import { truncate } from '../../format/text-width.ts';
 import { formatLocalTime } from '../../format/times.ts';
+import { runSession } from '../../tasks/attached/session.ts';
 import {
   createSubmitEnvironment,
   type SubmitEnvironment,
 } from '../../tasks/options/submit-environment.ts';
-import { addSubmit, buildRequest, type SubmitOptions } from './submit.ts';
+import { reportTaskEnd, taskToExitCode } from '../../tasks/task-end.ts';
+import { addSubmitOptions, buildRequest, type SubmitOptions } from './submit.ts';
 import { rejectTaskOptions } from './submit-job.ts';
 
 interface AddOptions extends SubmitOptions, Pick<ScheduleInput, 'missed' | 'overlap' | 'replace'> {
@@ -53,7 +56,7 @@ export function addCron(program: Command, deps: CommandDeps): void {
       `
 Examples:
   mesozoo cron add '30 2 * * *' --name backup -- ./backup.sh
-  mesozoo cron run backup
+  mesozoo cron run --wait backup
   mesozoo cron ls
   mesozoo cron pause backup`,
     );
@@ -67,8 +70,12 @@ Examples:
       '<schedule>',
       "schedule name (NAME@USER for another user's)",
     );
-  const run = addWithName('run').description('run a schedule now, in addition to its due times');
-  run.action((name: string) => runWithCluster(deps, run, (context) => runNow(context, name)));
+  const run = addWithName('run')
+    .description('run a schedule now, in addition to its due times')
+    .option('-w, --wait', "print the run's output and exit with its code, as submit does");
+  run.action((name: string, { wait = false }: { wait?: boolean }) =>
+    runWithCluster(deps, run, (context) => runNow(context, name, wait)),
+  );
   const addNamed = (
     word: string,
     request: 'get' | 'remove' | 'pause' | 'resume',
@@ -130,8 +137,12 @@ Examples:
   mesozoo cron add @daily --tz UTC --missed skip -- sh report.sh
   mesozoo cron add @daily --name pipeline -f job.json`,
     );
-  for (const option of getSubmitOptions(deps))
-    if (!SINGLE_RUN_OPTIONS.includes(option.name())) command.addOption(option);
+  // Copying the options from `submit` would lose what they do through their command, as `-e` does.
+  // So we add all of them in the same way, and take some away.
+  const { options: all } = addSubmitOptions(command, deps);
+  Object.assign(command, {
+    options: all.filter((one) => !SINGLE_RUN_OPTIONS.includes(one.name())),
+  });
   command.action(async (schedule: string, rest: string[]) => {
     // Options may also follow the expression. Those after the command's first word belong to the
     // command.
@@ -188,8 +199,9 @@ async function readScheduledJob(
   };
 }
 
-async function runNow(context: Context, name: string): Promise<number> {
+async function runNow(context: Context, name: string, waits: boolean): Promise<number> {
   const { tasks } = await context.connection.call('cron.run', { name });
+  if (waits) return followRun(context, tasks);
   if (context.json) context.printJson(tasks);
   else
     for (const task of tasks)
@@ -197,14 +209,21 @@ async function runNow(context: Context, name: string): Promise<number> {
   return exitCodes.ok;
 }
 
-/**
- * Takes the options from `submit` itself, so that schedules support every option that is added
- * there.
- */
-function getSubmitOptions(deps: CommandDeps): readonly Option[] {
-  const program = new Command().enablePositionalOptions();
-  addSubmit(program, deps);
-  return program.commands[0]!.options;
+/** Prints the output of one task after another. Returns the exit code of the first that has failed. */
+async function followRun(context: Context, tasks: readonly TaskRef[]): Promise<number> {
+  const ended: TaskView[] = [];
+  for (const submitted of tasks) {
+    const task = await runSession(context, submitted, { ranks: [0] });
+    if (task === 'detached') return signalToExitCode('SIGINT');
+    ended.push(task);
+  }
+  // A job's handler of failures ends with this reason whenever all goes well.
+  const failed = ended.find(
+    ({ state, reason }) => state !== 'TASK_FINISHED' && reason !== 'REASON_DEPENDENCY_FAILED',
+  );
+  if (context.json) context.printJson(ended);
+  else if (failed) reportTaskEnd(context, failed);
+  return failed ? taskToExitCode(failed) : exitCodes.ok;
 }
 
 function getLocalTimeZone(): string {
@@ -269,7 +288,9 @@ function formatDetails(view: ScheduleView): string {
     ['name', view.id],
     ['schedule', `${view.schedule} (${view.timeZone})`],
     ['command', formatCommand(view)],
-    ['directory', view.redacted ? '-' : (view.task.cwd ?? '(empty sandbox)')],
+    view.service === undefined
+      ? ['directory', view.redacted ? '-' : (view.task.cwd ?? '(empty sandbox)')]
+      : ['service', view.service],
     ['missed runs', view.missed === 'once' ? 'run once afterwards' : 'skipped'],
     ['overlap', view.overlap ? 'yes' : 'no'],
     ['runs', String(view.runs)],

@@ -118,11 +118,9 @@ export interface SubmitOptions
 /** The maximum number of ranks whose output is followed; each needs its own requests. */
 const RANKS_SHOWN = 16;
 
-export function addSubmit(program: Command, deps: CommandDeps): void {
-  const command = program
-    .command('submit')
-    .description('run a command on an agent, print its output and exit with its code')
-    .argument('[command...]', 'a program and its arguments, or one string for /bin/sh')
+/** Adds the options of `submit`, with their listeners. `cron add` has them too. */
+export function addSubmitOptions(command: Command, deps: CommandDeps): Command {
+  command
     .option('-f, --file <job>', 'submit the tasks of a YAML or JSON job file')
     .option('-d, --detach', 'print the task number and do not wait')
     .option('--pty', 'run in a terminal connected to this one, for bash, python or top')
@@ -218,8 +216,20 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
       'may start on cpus that other tasks leave idle; requeued if it is evicted',
     )
     .option('--no-revocable', 'wait for cpus of its own, even if the queue is revocable');
-  addStopOptions(command)
-    .option('--notify <url>', 'POST the result to this URL as JSON; the URL is kept secret')
+  addStopOptions(command).option(
+    '--notify <url>',
+    'POST the result to this URL as JSON; the URL is kept secret',
+  );
+  addFileOptions(command.optionsGroup('Files:'), deps.platform.env);
+  addCheckOptions(command.optionsGroup('Health and readiness:'));
+  return addClusterOptions(command.optionsGroup('Options:'));
+}
+
+export function addSubmit(program: Command, deps: CommandDeps): void {
+  const command = program
+    .command('submit')
+    .description('run a command on an agent, print its output and exit with its code')
+    .argument('[command...]', 'a program and its arguments, or one string for /bin/sh')
     .passThroughOptions()
     .addHelpText(
       'after',
@@ -248,19 +258,15 @@ With build.sh, report.sh and job.json in the current directory:
   mesozoo submit --include report.sh -- sh report.sh
   mesozoo submit -f job.json`,
     );
-  addFileOptions(command.optionsGroup('Files:'), deps.platform.env);
-  addCheckOptions(command.optionsGroup('Health and readiness:'));
-  addClusterOptions(command.optionsGroup('Options:')).action(
-    async (words: string[], options: SubmitOptions) => {
-      if ((options.file ?? options.image) === undefined && words.length === 0)
-        return command.error('error: specify a command, for example: mesozoo submit -- echo hi');
-      if (options.file !== undefined && words.length > 0)
-        return command.error('error: specify a command or --file, not both');
-      return options.file === undefined
-        ? runWithCluster(deps, command, (context) => runSubmit(context, words, options))
-        : submitFile(deps, command, options.file, options);
-    },
-  );
+  addSubmitOptions(command, deps).action(async (words: string[], options: SubmitOptions) => {
+    if ((options.file ?? options.image) === undefined && words.length === 0)
+      return command.error('error: specify a command, for example: mesozoo submit -- echo hi');
+    if (options.file !== undefined && words.length > 0)
+      return command.error('error: specify a command or --file, not both');
+    return options.file === undefined
+      ? runWithCluster(deps, command, (context) => runSubmit(context, words, options))
+      : submitFile(deps, command, options.file, options);
+  });
 }
 
 export async function runSubmit(

@@ -26,6 +26,8 @@ export interface Project {
   readonly configs?: Project['secrets'];
   /** For each service, what a service file has as `secrets`. Compose has not checked it. */
   readonly 'x-secrets'?: Readonly<Record<string, unknown>>;
+  /** Compose does not check it. */
+  readonly 'x-schedules'?: unknown;
 }
 
 /** The keys that the row of another key reads. */

@@ -301,3 +301,13 @@ test('the reference lists every key', () => {
     [...Object.keys(rules), ...ignored].filter((key) => !reference.includes(`\`${key}\``)),
   ).toEqual([]);
 });
+
+test('x-schedules become the schedules of the application', () => {
+  const backup = { cron: '@daily', service: 'My_db', command: 'echo ${{ plain }}' };
+  const file = open({}, { 'x-schedules': { backup } });
+  file.readServices({});
+  expect(file.schedules).toMatchObject({ 'shop-backup': { ...backup, service: 'shop-my-db' } });
+  expect(() => read({}, { 'x-schedules': { backup: { ...backup, service: 'db' } } })).toThrow(
+    'compose.yaml: x-schedules.backup.service: db is not among the services',
+  );
+});

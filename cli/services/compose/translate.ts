@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
+import { isMap } from '#protocol/core/checks.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getField } from '#protocol/services/interpolation/fields.ts';
 import { OPENING } from '#protocol/services/interpolation/syntax.ts';
@@ -38,6 +39,7 @@ export const rules: Readonly<Record<string, Rule>> = {
   ...lifecycleRules,
 };
 
+const SCHEDULES_KEY = 'x-schedules';
 const UNSUPPORTED = 'not supported: remove it';
 /** Several keys may ask for the same entry of these lists. */
 const SET_FIELDS = ['constraints', 'files', 'namedSecrets'];
@@ -87,6 +89,7 @@ export interface Translation extends Findings {
     networks: object;
     volumes?: object;
     services: Record<string, Fragment>;
+    schedules?: unknown;
   };
 }
 
@@ -126,6 +129,7 @@ export function translateProject(written: Project, local: LocalFacts): Translati
       volumes: Object.fromEntries(ownVolumes.map((key) => [toVolumeName(project, key), {}])),
     }),
     services: Object.fromEntries(services),
+    schedules: translateSchedules(project[SCHEDULES_KEY]),
   };
   return { file, ...findings };
 }
@@ -136,6 +140,7 @@ export function findComposeKey(
   path: FieldIssue['path'],
 ): string[] | undefined {
   const [section, service, ...field] = path;
+  if (section === 'schedules') return [SCHEDULES_KEY, ...path.slice(1).map(String)];
   if (section !== 'services' || field.length === 0) return undefined;
   const own = origins.filter(({ name }) => toServiceName(name) === service);
   const getValueAfter = (count: number) =>
@@ -156,6 +161,16 @@ export function toApplicationName(project: string): string {
     'BAD_ARGUMENT',
     `the project name ${project} has a "-" or "_" at its end or beside another: choose one with --project-name`,
   );
+}
+
+/** The schedules are written as in a service file, whose reader checks them. Only names differ. */
+function translateSchedules(written: unknown): unknown {
+  if (!isMap(written)) return written ?? undefined;
+  const translate = (fields: unknown) =>
+    isMap(fields) && typeof fields.service === 'string'
+      ? { ...fields, service: toServiceName(fields.service) }
+      : fields;
+  return Object.fromEntries(Object.entries(written).map(([name, one]) => [name, translate(one)]));
 }
 
 function findProjectIssues(project: Project, note: RuleContext['note']): FieldIssue[] {

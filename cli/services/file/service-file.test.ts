@@ -2,7 +2,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, describe, expect, test } from 'vitest';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-service-file-'));
@@ -169,5 +170,60 @@ test('only the name or an option makes a file a Compose file', async () => {
   expect(withoutDocker).toMatchObject({
     sent: [],
     stderr: expect.stringMatching(/install Compose/),
+  });
+});
+
+describe('schedules', () => {
+  const application = `name: shop
+variables: { AT: '30 2 * * *', DB: main, LIMIT: 60 }
+services: { web: { command: ./run } }
+schedules:
+`;
+  /** The fake cluster has no services, and fails the request that has the schedules. */
+  async function applySchedules(lines: string, refusal = 'enough') {
+    writeFileSync(join(directory, 'app.yaml'), application + lines);
+    const cluster = new FakeCluster();
+    cluster.replies['user.get'] = () => ({ name: 'ada' });
+    cluster.replies['service.list'] = () => ({ services: [] });
+    cluster.replies['volume.list'] = () => ({ volumes: [], more: false });
+    cluster.replies['service.applyAll'] = () => {
+      throw new MesozooError('BAD_REQUEST', refusal);
+    };
+    const { stderr } = await cluster.run('service', 'apply', join(directory, 'app.yaml'));
+    return { stderr, sent: cluster.requests.at(-1)?.request.schedules };
+  }
+
+  test('get their full names and variables, and a literal command', async () => {
+    const { sent } = await applySchedules(`  backup:
+    cron: \${{ var.AT }}
+    service: web
+    command: dump \${{ var.DB }} '$\${{ x }}'
+    timeoutSeconds: \${{ var.LIMIT }}`);
+    const command = "dump main '${{ x }}'";
+    expect(sent).toMatchObject({
+      'shop-backup': { cron: '30 2 * * *', service: 'shop-web', command, timeoutSeconds: 60 },
+    });
+  });
+
+  test.each([
+    [
+      'service: db, command: a',
+      /:5: schedules.backup.service: db is not among the services: use web/,
+    ],
+    ['service: web', /:5: schedules.backup: give either command or argv/],
+    ['service: web, command: a, tz: UTC', /:5: schedules.backup.*tz/],
+    ["service: web, command: 'a ${{ var.AT }}'", /schedules.backup.command: .*service's env/],
+    ["service: web, argv: [a, '${{ secret.A }}']", /schedules.backup.argv.1: .*service's env/],
+  ])('are refused with %s', async (fields, message) => {
+    expect(await applySchedules(`  backup: { cron: '@daily', ${fields} }`)).toEqual({
+      stderr: expect.stringMatching(message),
+      sent: undefined,
+    });
+  });
+
+  test("have the line of a master's refusal", async () => {
+    const lines = '  backup: { cron: often, service: web, command: a }';
+    const { stderr } = await applySchedules(lines, 'schedules.shop-backup: not valid');
+    expect(stderr).toContain('app.yaml:5: schedules.backup: not valid');
   });
 });

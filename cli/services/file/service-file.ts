@@ -9,7 +9,8 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { type FieldPath, getField } from '#protocol/services/interpolation/fields.ts';
 import { buildApplicationSchema, fileHeader } from '#protocol/services/service-file.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
-import { serviceNamePattern, toFullName } from '#protocol/services/spec/names.ts';
+import type { ServiceSchedulesInput } from '#protocol/services/spec/commands.ts';
+import { serviceNamePattern, toFullName, toShortName } from '#protocol/services/spec/names.ts';
 import type { Platform } from '../../core/context.ts';
 import {
   decodeText,
@@ -20,6 +21,7 @@ import {
   readText,
 } from '../../tasks/jobs/document.ts';
 import { findLiteralReferences, locateRefusal, mayBeCompose } from './issues.ts';
+import { readSchedules } from './schedule-reader.ts';
 import type { ApplicationScope } from './scope.ts';
 import { fillFields, readService } from './service-reader.ts';
 import { type VariableOptions, Variables } from './variables.ts';
@@ -34,6 +36,7 @@ const unfilledSchema = applicationSchema.extend({
   name: z.unknown().optional(),
   volumes: z.unknown().optional(),
   networks: z.unknown().optional(),
+  schedules: z.record(z.string(), z.unknown(), 'expected a map of schedules').optional(),
 });
 
 /** Returns the path of the key from which a field was translated. */
@@ -46,6 +49,8 @@ export class ServiceFile {
   readonly application: string | undefined;
   /** Filled by `readServices`. Each begins with the file and the line. */
   readonly warnings: string[] = [];
+  /** Set by `readServices`, if the file has any. The names are those in the cluster. */
+  schedules: ServiceSchedulesInput | undefined;
   readonly text: string;
   /** Set if the text was generated from a Compose file, so that its lines mean nothing to the user. */
   private readonly findOrigin: FindOrigin | undefined;
@@ -135,6 +140,19 @@ export class ServiceFile {
         this.warnings.push(this.format(addPrefix(issue)));
       return service;
     });
+    const schedules = this.isApplication
+      ? (this.document.schedules as Record<string, unknown>)
+      : undefined;
+    this.schedules =
+      schedules &&
+      readSchedules(schedules, {
+        // Compose has filled in its own variables, and `${{` is plain text there.
+        variables: this.isTranslation ? undefined : variables,
+        application: this.application,
+        services: Object.keys(this.document.services!),
+        createError: (issues) =>
+          this.createError(issues.map((one) => ({ ...one, path: ['schedules', ...one.path] }))),
+      });
     const [unused] = variables.listUnused();
     if (unused !== undefined)
       throw new MesozooError(
@@ -146,6 +164,11 @@ export class ServiceFile {
 
   /** Puts the line and the field before a master's message. `name` is the service, if it is known. */
   locate(message: string, name?: string): string {
+    const [, schedule, cause] = /^schedules\.([\w.-]+): (.*)$/s.exec(message) ?? [];
+    if (schedule !== undefined) {
+      const key = toShortName({ name: schedule, application: this.application });
+      return this.format({ path: ['schedules', key], message: cause! });
+    }
     const [, named = name, rest = message] = /^services\.([\w-]+): (.*)$/s.exec(message) ?? [];
     const at = this.isApplication ? this.services.findIndex((one) => one.name === named) : 0;
     // The message names no service of this file, so we know no line for it.
@@ -249,6 +272,6 @@ export class ServiceFile {
 function explainHeaderIssue(issue: z.core.$ZodIssue): FieldIssue[] {
   if (issue.code !== 'unrecognized_keys') return [issue];
   const message =
-    'unknown field: beside services, a file has only name, volumes, networks, variables and x-… keys';
+    'unknown field: beside services, a file has only name, volumes, networks, schedules, variables and x-… keys';
   return issue.keys.map((key) => ({ path: [key], message }));
 }

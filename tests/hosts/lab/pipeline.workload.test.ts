@@ -40,7 +40,7 @@ test('a single host says that no other machine can log in', async () => {
 test('a job deploys with the printed login', async () => {
   for (const name of ['n1', 'n2']) await lab.join(await lab.addHost(name), '--coord --master');
   login = await head.runOk(printLogin!.command);
-  expect(login).toMatch(printLogin!.pattern);
+  expect(`${login}\n`).toMatch(printLogin!.pattern);
   const { code, all } = await runInJob(`echo ${quote(APPLICATION)} >app.yaml; ${deploy!.command}`);
   expect(all).toMatch(deploy!.pattern);
   expect(code).toBe(0);
@@ -71,7 +71,7 @@ test('after a server has left, the error names the remedy', async () => {
   const server = lab.hosts.find(({ name }) => name === 'n1')!;
   await server.runOk('mesozoo leave head --now');
   await expect.poll(async () => (await listServices()).code, patiently).not.toBe(0);
-  for (let run = 0; run < 4; run++)
+  for (let run = 0; run < 6; run++)
     expect((await listServices()).all).toMatch(/rotation.*mesozoo user login/);
   login = await server.runOk(printLogin!.command);
   expect((await listServices()).all).toContain('shop-web');

@@ -7,10 +7,11 @@ import { collectDependencies, sortByDependencies } from '#protocol/services/depe
 import { listDomains } from '#protocol/services/ports.ts';
 import { type ServiceSpec, splitSpec } from '#protocol/services/service-spec.ts';
 import type { ServicePlan } from '#protocol/services/service-views.ts';
+import type { ServiceSchedules } from '#protocol/services/spec/commands.ts';
 import type { TaskTemplate } from '../model/contract.ts';
 import { getTargetVersion } from '../model/records.ts';
 import { lookUpIn, type SettingsLookup } from '../needs/links.ts';
-import { checkUnlistedWriters } from '../needs/membership.ts';
+import { checkUnlistedWriters, listMembers } from '../needs/membership.ts';
 import { RESOURCE_NAMES, ROUNDING } from '../placement/group-room.ts';
 import type { Deps } from '../store/deps.ts';
 import { collectErrors, listObstacles, readSpec } from './checks.ts';
@@ -100,6 +101,23 @@ export class Application {
       const capacity = `the services of the file together need more ${missing} than is free: request less, or add agents`;
       return { ...plan, fits: false, capacity };
     });
+  }
+
+  /** Throws as `DeclaredSchedules.prepare`, or NOT_ALLOWED. */
+  prepareSchedules(declared: ServiceSchedules) {
+    const { deps, caller } = this;
+    // A service that has left the file stays, but its schedules have left the file too.
+    const applications = new Set(this.specs.map(({ application }) => application));
+    const members = [...applications].flatMap((one) => listMembers(deps.store, one));
+    const scope = new Map(
+      members.map((one) => [
+        one.name,
+        { owner: one.owner, queue: getTargetVersion(one).request.queue },
+      ]),
+    );
+    for (const spec of this.specs)
+      scope.set(spec.name, { owner: readSpec(deps, spec, caller).owner, queue: spec.queue });
+    return deps.schedules.prepare(scope, declared, caller);
   }
 
   /** Encrypts the services one after another, and calls `next`, now or later. */

@@ -9,7 +9,6 @@ import type {
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MasterRequest } from '#protocol/nats/endpoints.ts';
-import { formatParts } from '#protocol/services/interpolation/syntax.ts';
 import {
   type InstanceCount,
   PER_AGENT,
@@ -23,7 +22,6 @@ import {
   getManaged,
   readSpec,
   requireDeployable,
-  requireOwner,
 } from '../admission/checks.ts';
 import { planService } from '../admission/plan.ts';
 import { checkShares } from '../admission/shares.ts';
@@ -47,18 +45,15 @@ import {
   hasFailed,
   isRetired,
   listInstances,
-  listLiveVersions,
   type Service,
 } from '../model/records.ts';
-import { provideCommandVolumes } from '../placement/shared-volumes.ts';
-import { findWait } from '../placement/waits.ts';
 import { getLatestDefinition } from '../rollout/config-changes.ts';
 import type { DeploymentController } from '../rollout/deployments.ts';
-import { submitCommand } from '../rollout/preparation.ts';
 import { submitFill } from '../rollout/volume-restore.ts';
 import { toDefinitionView } from '../status/definition.ts';
 import { toDeploymentView, toStatus, toSummary } from '../status/views.ts';
 import type { Deps } from '../store/deps.ts';
+import { runOnce } from './commands.ts';
 import { restart, rollBack } from './redeployments.ts';
 import { createNoVersionError, toReply } from './replies.ts';
 
@@ -86,15 +81,19 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
     },
     'service.plan': (spec, caller) => planService(deps, spec, caller),
     'service.applyAll': {
-      handle({ services }, { caller, respond, refuse }) {
+      handle({ services, schedules }, { caller, respond, refuse }) {
         const application = new Application(deps, services, caller);
         application.requireDeployable();
-        const next = (payloads: Payloads) =>
-          respond({ services: applyAll(deps, application, payloads, caller) });
+        const next = (payloads: Payloads) => {
+          const { changes, commit } = application.prepareSchedules(schedules);
+          const replies = applyAll(deps, application, payloads, caller);
+          commit();
+          respond({ services: replies, ...(changes.length > 0 && { schedules: changes }) });
+        };
         application.seal(next, refuse);
       },
     },
-    'service.planAll': ({ services }, caller) => {
+    'service.planAll': ({ services, schedules }, caller) => {
       const application = new Application(deps, services, caller);
       const file = application.specs.map((one) =>
         forService(one.name, () => readSpec(deps, one, caller)),
@@ -103,7 +102,9 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
         forService(spec.name, () =>
           planService(deps, spec, caller, file, application.listObstacles(spec)),
         );
-      return { services: application.addUpCapacity(application.specs.map(plan)) };
+      const plans = application.addUpCapacity(application.specs.map(plan));
+      const { changes } = application.prepareSchedules(schedules);
+      return { services: plans, ...(changes.length > 0 && { schedules: changes }) };
     },
     'service.list': () => ({
       services: [...store.services.keys()].sort().map((name) => toSummary(deps, store.get(name))),
@@ -126,8 +127,16 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
     'service.restart': (request, caller) => restart(deps, request, caller),
     'service.rollback': { handle: (request, context) => rollBack(deps, request, context) },
     'service.promote': (request, caller) => promote(deps, request, caller),
-    'service.run': (request, caller) => runOnce(deps, request, caller),
     'service.fillVolume': ({ name }, caller) => ({ taskId: submitFill(deps, name, caller) }),
+    'service.run': {
+      handle(request, { caller, respond, refuse }) {
+        const next = () => {
+          const taskId = runOnce(deps, request, caller);
+          respond({ taskId, number: deps.tasks.get(taskId)!.number });
+        };
+        deps.tasks.checkLease(request.lease, next, refuse);
+      },
+    },
     'service.stop': ({ name }, caller) => stop(deps, name, 'STOP_REQUESTED', caller),
     'service.remove': ({ name }, caller) => stop(deps, name, 'REMOVE_REQUESTED', caller),
   };
@@ -278,25 +287,6 @@ function promote(
   return toReply(deps, service, true, caller);
 }
 
-function runOnce(deps: HandlerDeps, { name, argv }: MasterRequest<'service.run'>, caller: Caller) {
-  const service = deps.store.get(name);
-  requireOwner(service, caller, 'ask');
-  const version = listLiveVersions(service)[0]!;
-  deps.tasks.admit('service', { request: version.request, owner: service.owner }, caller);
-  const task = { owner: service.owner, definition: version };
-  // The command may be meant to repair a dependency, or to restore a lost volume.
-  const obstacle = version.isUnresolved
-    ? 'its image has not been fetched: wait for its deployment, or apply it again'
-    : (findWait(deps, task, ['network', 'link'])?.explain() ?? provideCommandVolumes(deps, task));
-  if (obstacle !== undefined)
-    throw new MesozooError('BAD_REQUEST', `no task of ${name} can start: ${obstacle}`);
-  // If the service's texts may have placeholders, we escape the words, so that they stay literal.
-  const words = version.settings.interpolation ? argv.map((word) => formatParts([word])) : argv;
-  // The request cannot ask for a time, so it gets the longest and not the default.
-  const timeoutSeconds = deps.getTimeLimits(version.request.queue).longest?.seconds;
-  return { taskId: submitCommand(deps, service, version, 'run', { argv: words, timeoutSeconds }) };
-}
-
 function stop(
   deps: HandlerDeps,
   name: string,
@@ -308,6 +298,7 @@ function stop(
   deps.deployments.end(service, 'CANCELLED', `${caller.name} stopped the service`);
   service.imageCheck = undefined;
   if (isChanged) deps.store.sendToService(service, event);
+  if (event === 'REMOVE_REQUESTED') deps.schedules.removeAll(name);
   return toReply(deps, service, isChanged, caller);
 }
 

@@ -5,6 +5,8 @@ import type { Caller } from '#actors/shared/auth/caller.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { ResourcesRequest } from '#protocol/frameworks/framework-api.ts';
 import type { RequestedResources } from '#protocol/resources/defaults.ts';
+import type { ScheduleChange } from '#protocol/services/service-views.ts';
+import type { ServiceSchedule, ServiceSchedules } from '#protocol/services/spec/commands.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { PayloadView, TaskView } from '#protocol/tasks/task-views.ts';
 
@@ -25,6 +27,7 @@ export type InstanceTask = Pick<
   | 'signal'
   | 'killedAfterSeconds'
   | 'memoryKill'
+  | 'number'
 >;
 
 /** Something that receives the named secrets of `request`. */
@@ -53,6 +56,12 @@ export interface InstanceTasks {
   ): void;
   /** Yields at least the schedules and live tasks that have named secrets. */
   listSecretUsers(): Iterable<SecretUser>;
+  /** Finds out whether the lease has ended, and calls `next` as `seal` does. Submit the task there. */
+  checkLease(
+    lease: TaskRequest['lease'],
+    next: () => void,
+    refuse: (error: MesozooError) => void,
+  ): void;
   /** Returns the resources that the allocator would be asked for. */
   getDemand(request: TaskRequest): RequestedResources;
   toResourceRequest(request: TaskRequest, owner: string): ResourcesRequest;
@@ -74,6 +83,37 @@ export interface InstanceTasks {
   readTail(taskId: string, stream: 'stdout' | 'stderr', done: (text: string) => void): void;
 }
 
+/** The services whose schedules a request declares, by name. */
+export type ScheduleScope = ReadonlyMap<string, { readonly owner: string; readonly queue: string }>;
+
+/** What the services need from the cron scheduler. */
+export interface DeclaredSchedules {
+  /**
+   * Checks that `declared` can replace the schedules of the services in `scope`. Nothing changes
+   * until `commit`, which cannot fail, and must be called in the same turn. Throws BAD_REQUEST,
+   * NOT_ALLOWED, NOT_FINALIZED, PAYLOAD_TOO_LARGE, SCHEDULE_EXISTS or TOO_MANY_SCHEDULES.
+   */
+  prepare(
+    scope: ScheduleScope,
+    declared: ServiceSchedules,
+    caller: Caller,
+  ): { readonly changes: ScheduleChange[]; commit(): void };
+  removeAll(service: string): void;
+}
+
+/** What the cron scheduler needs from the services. */
+export interface ScheduledServices {
+  /** `pending` lasts while the service has its first deployment, or the leader is new. */
+  getAvailability(name: string, owner: string): 'available' | 'pending' | 'stopped' | 'removed';
+  /** Returns the task of one run. Throws NO_SERVICE, NO_VERSION, NO_CONFIG_KEY or BAD_REQUEST. */
+  buildRun(
+    name: string,
+    owner: string,
+    command: Pick<ServiceSchedule, 'command' | 'argv' | 'timeoutSeconds' | 'resources'>,
+  ): TaskTemplate;
+}
+
 export interface ServiceDeps extends BundledDeps {
+  readonly schedules: DeclaredSchedules;
   readonly tasks: InstanceTasks;
 }

@@ -10,7 +10,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { formatExit } from '#protocol/tasks/text/format-result.ts';
 import { buildPayload } from '../instances/payload.ts';
-import type { InstanceTask } from '../model/contract.ts';
+import type { InstanceTask, TaskTemplate } from '../model/contract.ts';
 import { isSameCode } from '../model/definitions.ts';
 import {
   awaitsImage,
@@ -40,7 +40,7 @@ import type { Deps } from '../store/deps.ts';
 const TASK_NAME_LENGTH_MAX = 63;
 
 type Purpose = 'before-deploy' | 'run';
-type Command = Partial<Version['settings']['beforeDeploy'] & {}>;
+export type Command = Partial<Version['settings']['beforeDeploy'] & {}>;
 
 /** Whether instances of the version may start: its image is known, and any `beforeDeploy` has succeeded. */
 export function isPrepared(service: Service, version: Version): boolean {
@@ -160,18 +160,16 @@ export function yieldRoomToCommand(deps: Deps, service: Service): void {
   deps.store.changed.add(service);
 }
 
-/** Submits a task with the version's settings, but without its checks and the instances' volumes. */
-export function submitCommand(
+/** Builds a task with the version's settings, but without its checks and the instances' volumes. */
+export function buildCommand(
   deps: Deps,
   service: Service,
   version: Version,
   purpose: Purpose,
   command: Command,
-): string {
+): TaskTemplate {
   const request = buildCommandRequest(deps, service, version, purpose, command);
-  const template = { request, payload: buildPayload(deps, version) };
-  // A user can ask for any number of `service run` tasks.
-  return deps.tasks.submit(template, service.owner, purpose !== 'run');
+  return { request, payload: buildPayload(deps, version) };
 }
 
 export function buildCommandRequest(
@@ -222,7 +220,8 @@ function startCommand(deps: Deps, service: Service, version: Version): void {
   const deployment = getDeployment(service);
   try {
     const { beforeDeploy } = version.settings;
-    const taskId = submitCommand(deps, service, version, 'before-deploy', beforeDeploy!);
+    const template = buildCommand(deps, service, version, 'before-deploy', beforeDeploy!);
+    const taskId = deps.tasks.submit(template, service.owner);
     service.beforeDeploy = { taskId, deployment: deployment.number };
     deployment.beforeDeployTaskId = taskId;
     service.volatile.progress = undefined;

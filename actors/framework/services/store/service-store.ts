@@ -146,6 +146,11 @@ export class ServiceStore {
     return service;
   }
 
+  /** Whether recovery has skipped the record of this service. */
+  isUnreadable(name: string): boolean {
+    return this.serviceRecords.skipped.has(name);
+  }
+
   listVersions(): Version[] {
     return [...this.services.values()].flatMap(({ volatile }) => [...volatile.versions.values()]);
   }

@@ -5,7 +5,7 @@ import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
-import { findServiceName } from '#protocol/tasks/service-tasks.ts';
+import { findServiceName, ONE_OFF_LABEL } from '#protocol/tasks/service-tasks.ts';
 import type { TaskReplies, taskRequests } from '#protocol/tasks/task-api.ts';
 import type { Task } from '../model/task.ts';
 import { requireControl } from '../queries/authorization.ts';
@@ -81,10 +81,11 @@ function applyAction(deps: BulkDeps, task: Task, request: BulkRequest): Task {
 
 /**
  * Targets for which `act` throws (for example, holding a running task) are skipped and counted in
- * the reply. The tasks of services are spared, unless the request names them.
+ * the reply. The tasks of services are spared, unless the request names them, or kills
+ * one-off commands.
  */
 export function* actOnEach<One extends Target>(
-  { numbers }: BulkRequest,
+  { numbers, do: action }: BulkRequest,
   targets: readonly One[],
   act: (target: One) => string,
 ): Steps<TaskReplies['bulk']> {
@@ -93,7 +94,10 @@ export function* actOnEach<One extends Target>(
   const taskIds: string[] = [];
   const spared = new Set<string>();
   for (const target of targets) {
-    const service = numbers === undefined ? findServiceName(target.task.request) : undefined;
+    const { request } = target.task;
+    const isWanted =
+      numbers !== undefined || (action === 'kill' && request.labels?.[ONE_OFF_LABEL]);
+    const service = isWanted ? undefined : findServiceName(request);
     if (service !== undefined) {
       spared.add(service);
       continue;

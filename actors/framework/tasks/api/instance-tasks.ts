@@ -27,6 +27,8 @@ export function createInstanceTasks(
     admit: (entrance, candidate, caller) => void admission.admit(entrance, candidate, caller),
     seal: (submission, next, refuse) => sealRequest(deps, submission, next, refuse),
     listSecretUsers: () => listSecretUsers(components),
+    checkLease: (lease, next, refuse) =>
+      lifecycle.leases.refresh([{ request: { lease } }], next, refuse),
     getDemand(request) {
       const demand = toResourceRequest({ request, owner: LOCAL_USER });
       const resources = { ...fromMesos(demand.resources as never), ports: demand.port_count };
@@ -40,6 +42,7 @@ export function createInstanceTasks(
       const { chart, attempt, reason, message, exitCode, signal, killedAfterSeconds, memoryKill } =
         task;
       return {
+        number: task.order,
         state: chart.state,
         attempt,
         history: task.history,

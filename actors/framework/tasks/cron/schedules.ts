@@ -12,28 +12,39 @@ import {
   SharedLimit,
   toHolder,
 } from '#actors/shared/auth/shared-limit.ts';
-import { parseQualifiedName, qualifyName, toStoredName } from '#protocol/auth/owned-names.ts';
+import { qualifyName, toStoredName } from '#protocol/auth/owned-names.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { CronReplies, ScheduleRequest, ScheduleView } from '#protocol/tasks/cron-api.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
-import { type Submission, toPayloadView } from '../model/submission.ts';
+import type { ScheduledServices } from '../../services/model/contract.ts';
+import type { Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
-import { mayControlTask, redactRequest } from '../queries/authorization.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import type { Admission } from '../submit/admission.ts';
 import { Calendar } from './calendar.ts';
 import { assessEnd, assessSchedule, computeOverdueAtMs } from './outcomes.ts';
-import { buildRun, getDueAtMs, getOwner, listTaskIds, parseRunNumber } from './runs.ts';
 import {
+  buildRun,
+  findNextDueMs,
+  getDueAtMs,
+  getOwner,
+  LATE_MS,
+  listLastTaskIds,
+  listTaskIds,
+  parseRunNumber,
+} from './runs.ts';
+import {
+  type Definition,
   isSameDefinition,
   listScheduledTasks,
   type Schedule,
   type ScheduledTask,
   ScheduleStore,
 } from './store.ts';
+import { getPublicId, toPage, toScheduleView } from './views.ts';
 
 export interface CronSchedulerDeps extends TreeReaderDeps {
   readonly taskStore: TaskStore;
@@ -42,12 +53,9 @@ export interface CronSchedulerDeps extends TreeReaderDeps {
   readonly admission: Admission;
   /** Ignores a task that has ended. */
   readonly kill: (task: Task) => void;
+  readonly getServices: () => ScheduledServices;
 }
 
-/** A run that is overdue by less than this is late, not missed. A failover takes seconds. */
-const LATE_MS = 60_000;
-/** As in Debian's cron, even fixed times are repeated if the clock is set back by more than this. */
-const CORRECTION_MS = 3 * 3_600_000;
 /** Keeps a turn short when many schedules are due at once, for example at midnight. */
 const TASKS_PER_TICK = 50;
 
@@ -77,6 +85,11 @@ export class CronScheduler {
    */
   onRecovered(): void {
     for (const schedule of this.store.byName.values()) {
+      // The previous leader has committed the removal of the service, but not yet that of its schedule.
+      if (this.getAvailability(schedule) === 'removed') {
+        this.store.remove(schedule.name);
+        continue;
+      }
       const [unrecorded] = this.findTasks(listTaskIds(schedule));
       // A run can be a job of several tasks, and the previous leader may have written only some of
       // them. `startRun` submits the others.
@@ -92,46 +105,63 @@ export class CronScheduler {
     [first, ...rest]: readonly ScheduledTask[],
     caller: Caller,
   ): ScheduleView {
-    const submission = first!;
-    const { task, job, name: requestedName = submission.request.name, replace, ...when } = request;
+    const { task, job, name: requestedName = first!.request.name, replace, ...when } = request;
     const name = qualifyName(requestedName, caller.name);
-    const definition = {
-      ...when,
-      submission,
-      others: rest.length > 0 ? rest : undefined,
-      addedAtMs: this.deps.clock.wallMs(),
-    };
-    const calendar = new Calendar(when.schedule, when.timeZone);
+    const others = rest.length > 0 ? rest : undefined;
+    const schedule = this.build(name, { ...when, submission: first!, others });
     const before = this.store.byName.get(name);
-    const progress = before?.progress ?? { paused: false, runs: 0 };
-    const schedule = { name, definition, calendar, progress };
-    const nextAtMs = this.nextFromNow(schedule);
-    if (nextAtMs === undefined)
+    if (before?.definition.service !== undefined)
       throw new MesozooError(
-        'BAD_REQUEST',
-        `the schedule ${JSON.stringify(when.schedule)} is never due: specify a date that exists; the fields are minute, hour, day, month and weekday`,
+        'SCHEDULE_EXISTS',
+        `the schedule ${requestedName} belongs to the service ${before.definition.service}: change it in the application's file, or choose another --name`,
       );
     if (before !== undefined && !replace) {
-      if (isSameDefinition(before.definition, definition)) return this.toView(before, caller);
+      if (isSameDefinition(before.definition, schedule.definition))
+        return this.toView(before, caller);
       throw new MesozooError(
         'SCHEDULE_EXISTS',
         `a different schedule called ${requestedName} already exists: choose another --name, or use --replace`,
       );
     }
-    if (before === undefined)
-      scheduleLimit.require(countEntries(this.store.byName, getOwner), toHolder(caller));
+    if (before === undefined) this.requireRoom(caller, 1);
+    this.put(schedule);
+    return this.toView(schedule, caller);
+  }
+
+  /** Returns a schedule for `put`, with the progress of its predecessor. Throws BAD_REQUEST. */
+  build(name: string, fields: Omit<Definition, 'addedAtMs'>): Schedule {
+    const definition = { ...fields, addedAtMs: this.deps.clock.wallMs() };
+    const calendar = new Calendar(fields.schedule, fields.timeZone);
+    const progress = this.store.byName.get(name)?.progress ?? { paused: false, runs: 0 };
+    const schedule = { name, definition, calendar, progress };
+    if (findNextDueMs(schedule, this.deps.clock.wallMs()) !== undefined) return schedule;
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `the schedule ${JSON.stringify(fields.schedule)} is never due: specify a date that exists; the fields are minute, hour, day, month and weekday`,
+    );
+  }
+
+  /** Throws TOO_MANY_SCHEDULES. */
+  requireRoom(owner: Caller, amount: number): void {
+    scheduleLimit.require(countEntries(this.store.byName, getOwner), toHolder(owner), amount);
+  }
+
+  put(schedule: Schedule): void {
+    const before = this.store.byName.get(schedule.name);
     this.store.put(schedule);
     // Another timetable explains another wait. A deployment that repeats the same one does not.
-    if (before?.definition.schedule !== when.schedule)
+    if (before?.definition.schedule !== schedule.definition.schedule)
       this.store.update(schedule, { overdueAtMs: undefined });
-    if (!progress.paused) this.store.update(schedule, { nextAtMs });
-    return this.toView(schedule, caller);
+    if (!schedule.progress.paused)
+      this.store.update(schedule, { nextAtMs: findNextDueMs(schedule, this.deps.clock.wallMs()) });
   }
 
   *listProblems(getHolder: (owner: string) => Holder): Generator<Problem> {
     const { byName } = this.store;
     const nowMs = this.deps.clock.wallMs();
-    for (const one of byName.values()) yield* assessSchedule(one, this.findLiveTask(one), nowMs);
+    for (const one of byName.values())
+      if (this.getAvailability(one) !== 'stopped')
+        yield* assessSchedule(one, this.findLiveTask(one), nowMs);
     yield* scheduleLimit.listProblems('schedules', countEntries(byName, getOwner), getHolder);
   }
 
@@ -153,7 +183,7 @@ export class CronScheduler {
       this.store.update(schedule, {
         paused,
         overdueAtMs: undefined,
-        nextAtMs: paused ? undefined : this.nextFromNow(schedule),
+        nextAtMs: paused ? undefined : findNextDueMs(schedule, this.deps.clock.wallMs()),
       });
     return this.toView(schedule, caller);
   }
@@ -181,21 +211,13 @@ export class CronScheduler {
     return { tasks };
   }
 
-  /** Lists schedules in id order. A page is cut short if it would not fit into one message. */
   list(after: string, limit: number, caller: Caller): CronReplies['list'] {
-    const ids = [...this.store.byName.values()]
-      .map((one) => getPublicId(one, caller))
-      .filter((id) => id > after)
-      .sort();
-    const schedules: ScheduleView[] = [];
-    let bytes = 0;
-    for (const id of ids.slice(0, limit)) {
-      const view = this.get(id, caller);
-      bytes += Buffer.byteLength(JSON.stringify(view));
-      if (schedules.length > 0 && bytes > limits.pageBytes) break;
-      schedules.push(view);
-    }
-    return { schedules, more: schedules.length < ids.length };
+    const ids = Array.from(this.store.byName.values(), (one) => getPublicId(one, caller));
+    return toPage(
+      ids.filter((id) => id > after),
+      limit,
+      (id) => this.get(id, caller),
+    );
   }
 
   tick(): void {
@@ -206,9 +228,14 @@ export class CronScheduler {
     let budget = TASKS_PER_TICK;
     for (const schedule of due.sort((a, b) => dueAt(a) - dueAt(b))) {
       if (budget <= 0) break;
+      const availability = this.getAvailability(schedule);
+      // The run stays due, and starts late.
+      if (availability === 'pending') continue;
+      const isStopped = availability === 'stopped';
       budget -= listScheduledTasks(schedule.definition).length;
-      this.runIfAllowed(schedule, dueAt(schedule), nowMs);
-      this.store.update(schedule, { overdueAtMs: computeOverdueAtMs(schedule.progress) });
+      this.runIfAllowed(schedule, dueAt(schedule), nowMs, isStopped);
+      const overdueAtMs = isStopped ? undefined : computeOverdueAtMs(schedule.progress);
+      this.store.update(schedule, { overdueAtMs });
     }
   }
 
@@ -254,7 +281,7 @@ export class CronScheduler {
       // The schedule was removed since we listed it, or is paused, or is never due again.
       if (schedule === undefined || wasAtMs === undefined) continue;
       if ((schedule.calendar.after(nowMs + LATE_MS) ?? wasAtMs) >= wasAtMs) continue;
-      const nextAtMs = this.nextFromNow(schedule) ?? wasAtMs;
+      const nextAtMs = findNextDueMs(schedule, nowMs) ?? wasAtMs;
       if (nextAtMs >= wasAtMs) continue;
       this.deps.log.warn('the clock was set back: schedule follows it', {
         name,
@@ -265,15 +292,23 @@ export class CronScheduler {
     }
   }
 
-  private runIfAllowed(schedule: Schedule, dueAtMs: number, nowMs: number): void {
+  private runIfAllowed(
+    schedule: Schedule,
+    dueAtMs: number,
+    nowMs: number,
+    isStopped: boolean,
+  ): void {
+    const { service, missed } = schedule.definition;
     const skip = (reason: string, untilMs = nowMs) => {
       this.deps.log.info('scheduled run skipped', { name: schedule.name, reason });
       const nextAtMs = schedule.calendar.after(untilMs);
       this.store.update(schedule, { nextAtMs, lastSkipped: { dueAtMs, reason } });
     };
     const blocking = this.findBlockingTask(schedule);
-    if (schedule.definition.missed === 'skip' && nowMs - dueAtMs > LATE_MS)
-      skip('there was no leading master at that time', nowMs - LATE_MS);
+    const lack = service ? `leading master, or no good version of ${service},` : 'leading master';
+    if (isStopped) skip(`the service ${service} was stopped`);
+    else if (missed === 'skip' && nowMs - dueAtMs > LATE_MS)
+      skip(`there was no ${lack} at that time`, nowMs - LATE_MS);
     else if (blocking !== undefined)
       skip(`the previous run, ${blocking.id}, was still ${blocking.chart.state}`);
     else {
@@ -293,7 +328,11 @@ export class CronScheduler {
     const ids = listTaskIds(schedule);
     let rejection: MesozooError | undefined;
     try {
-      for (const [at, submission] of buildRun(schedule, dueAtMs).entries())
+      // A new leader records a run that exists. Building it again could fail, because its service's
+      // agents have not registered yet, and the running task would then be killed below.
+      const exists = this.findTasks(ids).length === ids.length;
+      const submissions = exists ? [] : buildRun(schedule, dueAtMs, this.deps.getServices());
+      for (const [at, submission] of submissions.entries())
         if (this.deps.taskStore.get(ids[at]!) === undefined) this.deps.submit(submission);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
@@ -332,18 +371,6 @@ export class CronScheduler {
     return live.find(({ chart }) => chart.isActive) ?? live[0];
   }
 
-  /**
-   * The last run may lie in the future, because the clock was set back or the previous leader's was
-   * ahead. Counting from now would repeat that run, so we count from it. Only a larger difference
-   * is taken for a correction of the clock: `CORRECTION_MS` for fixed times, `LATE_MS` otherwise.
-   */
-  private nextFromNow({ calendar, progress }: Schedule): number | undefined {
-    const nowMs = this.deps.clock.wallMs();
-    const aheadMs = Math.max(0, (progress.lastRun?.dueAtMs ?? 0) - nowMs);
-    const isCorrected = aheadMs > (calendar.hasFixedTimes ? CORRECTION_MS : LATE_MS);
-    return calendar.after(isCorrected ? nowMs : nowMs + aheadMs);
-  }
-
   private findTasks(ids: readonly string[]): Task[] {
     return ids.flatMap((id) => this.deps.taskStore.get(id as TaskId) ?? []);
   }
@@ -362,35 +389,12 @@ export class CronScheduler {
   }
 
   private toView(schedule: Schedule, caller: Caller): ScheduleView {
-    const { definition, progress } = schedule;
-    const { name, owner } = parseQualifiedName(schedule.name);
-    const { submission, others, ...when } = definition;
-    const tasks = listScheduledTasks(definition);
-    const { lastRun } = progress;
-    const live = this.findLiveTask(schedule);
-    const mayControl = tasks.every(({ request }) => mayControlTask(caller, { owner, request }));
-    const show = ({ request }: ScheduledTask) => (mayControl ? request : redactRequest(request));
-    return {
-      id: getPublicId(schedule, caller),
-      name,
-      owner,
-      ...when,
-      ...progress,
-      lastRun: lastRun && { ...lastRun, ...(live && { taskId: live.id, state: live.chart.state }) },
-      task: show(submission),
-      job: others && tasks.map((one) => ({ task: show(one), dependsOn: one.dependsOn ?? [] })),
-      ...(mayControl
-        ? { payload: submission.payload && toPayloadView(submission.payload) }
-        : { lastSkipped: undefined, redacted: true }),
-    };
+    return toScheduleView(schedule, this.findLiveTask(schedule), caller);
   }
-}
 
-function listLastTaskIds({ progress: { lastRun } }: Schedule): readonly string[] {
-  return lastRun === undefined ? [] : (lastRun.taskIds ?? [lastRun.taskId]);
-}
-
-function getPublicId(schedule: Schedule, caller: Caller): string {
-  const { name, owner } = parseQualifiedName(schedule.name);
-  return qualifyName(name, owner, caller.name);
+  private getAvailability(schedule: Schedule) {
+    const { service } = schedule.definition;
+    if (service === undefined) return 'available';
+    return this.deps.getServices().getAvailability(service, getOwner(schedule));
+  }
 }

@@ -15,7 +15,10 @@ import { Calendar } from './calendar.ts';
 
 /** The data of `/mesozoo/cron/<name>`, written when the schedule is added or replaced. */
 export interface Definition
-  extends Pick<ScheduleView, 'schedule' | 'timeZone' | 'missed' | 'overlap' | 'addedAtMs'> {
+  extends Pick<
+    ScheduleView,
+    'schedule' | 'timeZone' | 'missed' | 'overlap' | 'addedAtMs' | 'service' | 'resources'
+  > {
   /** The only task, or the first task of a job. */
   readonly submission: ScheduledTask;
   /** The other tasks of a job, each after its dependencies. */

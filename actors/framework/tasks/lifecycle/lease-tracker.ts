@@ -18,7 +18,9 @@ import { SessionChecker } from './session-checker.ts';
 
 const POLL_INTERVAL_MS = 1_000;
 
-type Leased = Pick<Task, 'request' | 'holderRestarts'>;
+interface Leased extends Pick<Task, 'holderRestarts'> {
+  readonly request: Pick<Task['request'], 'lease'>;
+}
 
 export interface LeaseTrackerDeps {
   readonly slicer: CommitSlicer;

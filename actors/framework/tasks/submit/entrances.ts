@@ -110,7 +110,7 @@ export const entrances = {
       because: 'actions/change.ts applies them to each element, and spares those that run',
     },
   ],
-  /** `mz.cron.add` and `run`. */
+  /** `mz.cron.add` and `run`, and the schedules of `mz.service.applyAll`. */
   schedule: [STARTS_LATER],
   scheduledRun: [NOBODY_ASKS, STARTS_LATER],
   /** `mz.service.apply`, `plan` and `run`, scaling up, and a rollback into another role. */
