@@ -41,6 +41,8 @@ const situations = {
   'a task is preempted': /^log task is preempted/,
   'a launch waits for an eviction': /^log launch waits for evicted/,
   'a deployment is rolled back': /^chart deployment \S+ > rolledBack/,
+  'a volume has moved': /^chart move starting > succeeded/,
+  'a move ends during its copy': /^chart move \S+copying > (failed|cancelled)/,
 
   // Tasks
   'a requeued task is held': /^chart task active.requeueing > waiting.held/,

@@ -4,13 +4,17 @@ import type { Problem } from '#protocol/cluster/problems.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { formatVolumeName, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { LostVolume } from '../scheduling/ledger/reservations.ts';
+import type { LostVolume, Volume } from '../scheduling/ledger/reservations.ts';
 
 /**
- * Says how the volume was lost, and how to restore it. `exists`: a volume has its name now. Every
+ * Says how the volume was lost, and how to restore it. `current` has its name now. Every
  * command has the qualified name, so that it means the same volume for the owner and an operator.
  */
-export function describeLoss(lost: LostVolume, view: VolumeView, exists: boolean): Problem {
+export function describeLoss(
+  lost: LostVolume,
+  view: VolumeView,
+  current: Volume | undefined,
+): Problem {
   const { cause, agentId, id, sizeMiB, owner } = lost;
   const name = view.qualifiedName!;
   const how = {
@@ -20,17 +24,21 @@ export function describeLoss(lost: LostVolume, view: VolumeView, exists: boolean
   }[cause];
   const size = sizeMiB === UNLIMITED_SIZE ? 'unlimited' : `${sizeMiB}M`;
   const steps = [
-    ...(exists ? [] : [`create ${name} --size ${size}`]),
+    ...(current ? [] : [`create ${name} --size ${size}`]),
     `fill ${name} < BACKUP.tar`,
     `accept ${name}`,
   ].map((step) => `"mesozoo volume ${step}"`);
+  // The target of a move was lost, and the copy on its source counts again.
+  const hasOldCopy = current?.move?.state === 'failed' && current.move.spareId === id;
   return {
     code: 'VOLUME_LOST',
     severity: 'warning',
     object: `volume/${formatVolumeName(view)}`,
     owner,
     message: `the volume ${formatVolumeName(view)} is lost, because ${how}`,
-    remedy: `to restore it, run ${steps.join(', then ')}; to start without the data, add --empty to the last`,
+    remedy: hasOldCopy
+      ? `to continue with its data from before the move, run "mesozoo volume accept ${name}"`
+      : `to restore it, run ${steps.join(', then ')}; to start without the data, add --empty to the last`,
   };
 }
 

@@ -14,6 +14,7 @@ import { limits } from '#protocol/core/limits.ts';
 import type { MovingVolumes } from '../../client/system/service-host.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Seal } from '../../shared/auth/seal.ts';
+import type { UserStore } from '../auth/user-store.ts';
 import type { WriteBatcher } from '../persistence/write-batcher.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
@@ -26,6 +27,7 @@ import type { VolumeManager } from './volume-manager.ts';
 export interface VolumeMoverDeps {
   readonly clock: Clock;
   readonly seal: Seal;
+  readonly users: Pick<UserStore, 'isEmpty'>;
   readonly leader: LeaderStatus;
   readonly ledger: Ledger;
   readonly agents: AgentRegistry;
@@ -94,20 +96,22 @@ export class VolumeMover {
         // An instance may have written to the new copy. The volumes stay marked as lost, so their
         // services start on the old copy only when a person has accepted that.
         const old = `the copy on ${getAgentName(fromAgentId)} counts again, without what was written since`;
-        moves.send(move, 'TARGET_GONE', `${gone}, so ${old}: "mesozoo volume accept" starts on it`);
+        moves.send(move, 'TARGET_GONE', `${gone}, so ${old}`);
       }
     }
   }
 
   /** Lists the moves that are stuck, or have failed after they stopped something. */
   *listProblems(): Generator<Problem> {
-    const { ledger, moves } = this.deps;
+    const { ledger, moves, users } = this.deps;
     for (const volume of ledger.reservations.allVolumes()) {
       const view = moves.getView(volume);
       if (view === undefined || !(view.isStuck || view.state === 'failed')) continue;
       const { owner } = volume;
       const name = formatVolumeName(parseQualifiedName(volume.name));
-      const command = `mesozoo volume move ${name}`;
+      // Another operator who typed the bare name of a volume of `local` would mean one of their own.
+      const typed = users.isEmpty ? name : `${parseQualifiedName(volume.name).name}@${owner}`;
+      const command = `mesozoo volume move ${typed}`;
       const otherwise =
         view.state === 'starting'
           ? `move it back with "${command} --to ${getAgentName(view.fromAgentId)}"`

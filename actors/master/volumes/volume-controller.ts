@@ -129,8 +129,8 @@ export class VolumeController {
 
   /** Says how the volume was lost, and what its owner can do. */
   explainLoss(lost: LostVolume): Problem {
-    const exists = this.deps.ledger.reservations.getNamedVolume(lost.name) !== undefined;
-    return describeLoss(lost, this.toView(lost, new Map()), exists);
+    const current = this.deps.ledger.reservations.getNamedVolume(lost.name);
+    return describeLoss(lost, this.toView(lost, new Map()), current);
   }
 
   /** Throws NO_VOLUME, NOT_ALLOWED, or as `checkGrowth` does. */

@@ -3,7 +3,7 @@
 import { type Command, Option } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
-import { formatMove, formatVolumeName, isMoveActive } from '#protocol/cluster/volume-usage.ts';
+import { formatMove, isMoveActive } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { listAgents, requireAgents } from '../../core/agent-lookup.ts';
 import type { Context } from '../../core/context.ts';
@@ -71,7 +71,7 @@ async function chooseAgent(context: Context, name: string, host: string): Promis
   if (new Set(agents.map(({ hostname }) => hostname)).size > 1)
     throw new MesozooError('NO_AGENT', `"${host}" matches several hosts: see "mesozoo agent ls"`);
   const destinations = (agents.length > 1 ? await listVolumes(context) : [])
-    .filter((one) => [one.id, one.name, formatVolumeName(one)].includes(name))
+    .filter((one) => [one.id, one.name, one.qualifiedName].includes(name))
     .map((one) => (isMoveActive(one.move) ? one.move!.toAgentId : one.agentId));
   const chosen =
     agents.find(({ agentId }) => destinations.includes(agentId)) ??

@@ -52,10 +52,9 @@ export class CommandClient implements Actor {
     const payload = encode(request, 'json');
     this.requests!.request(`${CLUSTER}.${endpoint}`, payload, REPLY_TIMEOUT_MS, (outcome) => {
       if (outcome.kind === 'reply') queue.shift()!.onAcknowledged?.(outcome.value);
-      else if (outcome.kind === 'error' && !retryableCodes.has(outcome.error.code)) {
-        if (!refusals?.includes(outcome.error.code)) throw outcome.error;
-        queue.shift();
-      }
+      else if (outcome.kind === 'error' && refusals?.includes(outcome.error.code)) queue.shift();
+      else if (outcome.kind === 'error' && !retryableCodes.has(outcome.error.code))
+        throw outcome.error;
       this.poll(queue);
     });
   }

@@ -24,7 +24,6 @@ const GOOD = "trap '' TERM; sleep 0.1; listen; sleep 86400";
 /** Refusals that depend on the state of the agents, or that a repeated request gets. */
 const REFUSALS = [
   'BAD_REQUEST',
-  'NO_AGENT',
   'NO_CAPACITY',
   'NO_SERVICE',
   'NO_VERSION',
@@ -161,7 +160,11 @@ export class StatefulWorkload implements Workload {
 
   private moveVolume(): void {
     const { actor } = this.random.pick(this.tasks.agents).process;
-    if (actor) this.send('volume.move', { name: this.pickVolume(), agentId: actor.agentId });
+    if (actor === undefined) return;
+    const request = { name: this.pickVolume(), agentId: actor.agentId };
+    // The target may be gone, so a repetition would never end.
+    const refusals = [...REFUSALS, 'NO_AGENT', 'NOT_FINALIZED'] as const;
+    this.queue.push({ endpoint: 'volume.move', request, refusals });
   }
 
   private pickVolume(): string {

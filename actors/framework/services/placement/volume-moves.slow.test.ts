@@ -188,9 +188,11 @@ test('if the target is gone before it has served, the old copy waits for its own
   move();
   runUntil('starting');
   world.run(2_000);
-  world.call('cluster.gone', { agentId: target.agentId });
+  world.call('cluster.gone', { agentId: target.agentId, loseVolumes: true });
   world.run(5_000);
   expect([world.running, source.removedVolumes]).toEqual([[], []]);
+  expect(world.status.instances[0]!.message).toContain('its data from before the move');
+  source.volumeUsageMiB = { [oldId]: 1 };
   world.call('volume.accept', { name: NAME });
   world.run(5_000);
   expect(world.running.map(({ launch }) => launch.volumes![0]!.id)).toEqual([oldId]);
