@@ -9,6 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getCurrentAccount } from '#runtime/auth/current-account.ts';
+import { tryReadText } from '#runtime/basics/try-read.ts';
 import { makeTraversable } from '#runtime/storage/traversable.ts';
 import { stopSupervisor } from '../children/stop-cluster.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
@@ -48,9 +49,11 @@ export async function startAtBoot(
 ): Promise<boolean> {
   const systemd = new Systemd();
   const isNew = systemd.findUnit(data.path) === undefined;
-  const unit = writeUnit(systemd, data, start.coords);
+  const savedEnvironment = tryReadText(data.resolve(ENVIRONMENT_FILE)) ?? '';
+  const environment = renderEnvironment(process.env, savedEnvironment);
+  const unit = writeUnit(systemd, data, environment, start.coords);
   reporter.success('at boot', join(systemd.directory, unit));
-  const variables = renderEnvironment(process.env).match(/^MESOZOO_\w+/gm);
+  const variables = environment.match(/^MESOZOO_\w+/gm);
   if (variables !== null)
     reporter.success(
       'saved',
@@ -78,6 +81,7 @@ export async function startAtBoot(
     // that has exited would fail again at every boot, so we restore what was there before.
     if (isActive(systemd, unit)) throw error;
     writeSettingsFile(data, start.saved);
+    writeFileSync(data.resolve(ENVIRONMENT_FILE), savedEnvironment, { mode: 0o600 });
     if (isNew) removeUnit(data);
     throw error;
   }
@@ -149,7 +153,12 @@ export function readUnitArguments(data: DataDirectory): string[] {
 }
 
 /** Returns the name of the unit. */
-function writeUnit(systemd: Systemd, data: DataDirectory, coords?: number): string {
+function writeUnit(
+  systemd: Systemd,
+  data: DataDirectory,
+  environment: string,
+  coords?: number,
+): string {
   if (which('systemctl') === undefined)
     throw new MesozooError(
       'MISSING_PROGRAM',
@@ -175,7 +184,7 @@ function writeUnit(systemd: Systemd, data: DataDirectory, coords?: number): stri
   });
   if (coords === undefined) makeTraversable(data.path);
   else data.openCluster(coords);
-  writeFileSync(environmentFile, renderEnvironment(process.env), { mode: 0o600 });
+  writeFileSync(environmentFile, environment, { mode: 0o600 });
   mkdirSync(systemd.directory, { recursive: true });
   writeFileSync(join(systemd.directory, unit), text, { mode: 0o644 });
   systemd.systemctl('enable', '--no-reload', unit);

@@ -65,3 +65,12 @@ test('the environment file keeps mesozoo settings, but not the join token or ter
     'PATH="/usr/bin"\nMESOZOO_GPUS="a\\"\\$b"\n',
   );
 });
+
+test("a new environment file keeps mesozoo's earlier variables, unless they are set again", () => {
+  const lines = 'a "quote"\nMESOZOO_INSIDE=1';
+  const earlier = renderEnvironment({ TZ: 'UTC', MESOZOO_CPUS: '2', MESOZOO_ATTRIBUTES: lines });
+  expect(renderEnvironment({ MESOZOO_CPUS: '4' }, `${earlier}MESOZOO_HISTORY_DAYS=3650`)).toBe(
+    renderEnvironment({ MESOZOO_CPUS: '4', MESOZOO_ATTRIBUTES: lines }) +
+      'MESOZOO_HISTORY_DAYS=3650\n',
+  );
+});

@@ -98,19 +98,32 @@ function renderMarkerLine(data: string): string {
 
 const INHERITED_VARIABLES =
   /^(HOME|USER|LOGNAME|LANG|LC_\w+|TZ|DOCKER_CONFIG|MESOZOO_(?!INVITATION$|DETACHED$)\w+)$/;
+/** One assignment in an environment file. A quoted value may span lines. */
+const ASSIGNMENT = /^(\w+)=(?:"(?:\\.|[^"\\])*"|[^\n]*)/gms;
 
 /**
  * Renders the variables of `env` that the service should inherit. They go in a separate file
  * because they may contain secrets, and unit files are world-readable.
+ *
+ * The `MESOZOO_…` variables of the `previous` file stay, unless `env` has them. An operator repeats
+ * `--at-boot` months later, from another shell, to change one option. That must not shorten the
+ * history's retention, or drop the host's certificate.
  */
-export function renderEnvironment(env: Readonly<Record<string, string | undefined>>): string {
+export function renderEnvironment(
+  env: Readonly<Record<string, string | undefined>>,
+  previous = '',
+): string {
   // Drop the directories that npm prepends to the PATH while it runs a script.
   const directories = (env.PATH ?? '')
     .split(':')
     .filter((directory) => isAbsolute(directory) && !directory.includes('node_modules'));
   const inherited = Object.entries(env).filter(([name]) => INHERITED_VARIABLES.test(name));
+  const kept = [...previous.matchAll(ASSIGNMENT)]
+    .filter(([, name = '']) => name.startsWith('MESOZOO_') && env[name] === undefined)
+    .map(([assignment]) => `${assignment}\n`);
   return [...(directories.length > 0 ? [['PATH', directories.join(':')]] : []), ...inherited]
     .map(([name, value = '']) => `${name}="${value.replace(/["\\`$]/g, '\\$&')}"\n`)
+    .concat(kept)
     .join('');
 }
 
