@@ -3,15 +3,19 @@
  * removes surplus coords, and gives their lines in `/zookeeper/config` the host's address.
  */
 
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { getKeyring } from '../config/keyring.ts';
 import { addMember, removeMember } from '../coords/change.ts';
-import { lockCoords, withJoinCompleted } from '../coords/local.ts';
+import { lockCoords, withJoinCompleted, withJoiningCoord } from '../coords/local.ts';
 import { type ConfiguredCoord, fetchConfiguration, formatServerLine } from '../coords/members.ts';
 import { recordCoordRemoval } from '../coords/removed.ts';
 import type { Reporter } from '../core/reporter.ts';
+import { readEnrollment } from './model/enrollment.ts';
 import { bracketIpv6, formatHostPort } from './model/ports.ts';
 import type { Host, HostRegistry } from './model/registry.ts';
+import { HostRegistryStore } from './registry/store.ts';
 
 export interface LocalCoordsDeps {
   readonly data: DataDirectory;
@@ -90,4 +94,32 @@ export function findSurplusCoords(
   return voting.length >= 3 && 2 * listVoters(local).length >= voters.length
     ? listVoters(local).slice(1)
     : [];
+}
+
+/**
+ * Rejects with BAD_REQUEST if a further voter on this host would be surplus. The supervisor would
+ * remove it at once, and an operator who then removes the coord that it was to replace would leave
+ * the quorum one vote short.
+ */
+export async function assertRoomForVoter(
+  connection: Connection,
+  data: DataDirectory,
+): Promise<void> {
+  const id = readEnrollment(data)?.id;
+  if (id === undefined) return;
+  const store = new HostRegistryStore(connection, () => getKeyring(data.peekSecrets()));
+  const { hosts } = await store.read();
+  const local = hosts.find((host) => host.id === id);
+  if (local === undefined) return;
+  const { present, joining } = withJoiningCoord(data.readCoords());
+  const others = (await fetchConfiguration(connection)).filter(({ number }) => number !== joining);
+  const members = [...others, { number: joining, votes: true }];
+  const surplus = findSurplusCoords({ ...local, coords: [...present] }, { hosts }, members);
+  if (surplus.includes(joining))
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `with another coord, the quorum would not survive the loss of ${local.name}: ` +
+        'add a host with "mesozoo host invite --coord", or use --observer. ' +
+        "To replace this host's coord, remove it first",
+    );
 }

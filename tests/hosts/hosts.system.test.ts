@@ -289,6 +289,7 @@ describe.each(servers)(
       const coords = async () => (await listHosts()).map((host) => host.coords.length);
       await expect.poll(coords, pollOptions).toEqual([1, 0, 1, 1]);
       expect(await runHostnameOn(second)).toBe('second');
+      await expect(second.runOk('mesozoo coord add')).rejects.toThrow(/not survive the loss of/);
     });
 
     test('hosts with a coord get new addresses, at a boot and while running', async () => {

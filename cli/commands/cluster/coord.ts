@@ -17,6 +17,7 @@ import {
 } from '#supervisor/coords/change.ts';
 import { findLocalCluster, type LocalCluster } from '#supervisor/coords/local.ts';
 import { type CoordStatus, fetchCoordStatuses, queryCoords } from '#supervisor/coords/members.ts';
+import { assertRoomForVoter } from '#supervisor/hosts/local-coords.ts';
 import { assertOneCluster } from '#supervisor/nats/other-clusters.ts';
 import { DEFAULT_URL } from '../../core/config/address.ts';
 import type { Context } from '../../core/context.ts';
@@ -95,6 +96,7 @@ Examples:
       if (server !== undefined)
         return printChange(context, await addServer(context.connection, server), 'joined');
       if (local === undefined) throw noSupervisorError(add);
+      if (observer !== true) await assertRoomForVoter(context.connection, local.data);
       return printChange(
         context,
         await addLocalCoord(
