@@ -97,7 +97,8 @@ export class BackupScheduler {
         this.progress = { schedule, nextAttemptAtMs: 0, hasSucceeded: true };
     } catch (error) {
       const { stderr, message } = error as Error & { stderr?: string };
-      const [reason, count] = [stderr?.trim() || message, (progress.failure?.count ?? 0) + 1];
+      const reason = stderr?.trim().replace(/^mesozoo: /, '') || message;
+      const count = (progress.failure?.count ?? 0) + 1;
       if (!signal.aborted && count % FAILURES_PER_LOG_LINE === 1)
         this.reporter.error(`the scheduled backup failed: ${reason}`);
       progress.failure = { reason, count };
