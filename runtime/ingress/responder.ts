@@ -28,11 +28,11 @@ export function createResponder(httpPort: number, instance: Instance): Server {
   // Caddy keeps an idle connection for two minutes, and must be the one that closes it.
   return createServer({ keepAliveTimeout: 180_000 }, async (request, response) => {
     const isFromClient = request.headers['x-forwarded-for'] !== undefined;
-    const [status, body, headers] = isFromClient
+    const [status, body = '', headers] = isFromClient
       ? await answerClient(request, instance.getTable(), httpPort)
       : answerHost(request, instance);
-    response.statusCode = status;
-    response.setHeaders(new Headers({ 'Content-Type': 'text/plain', ...headers })).end(body);
+    const framing = { 'Content-Type': 'text/plain', 'Content-Length': Buffer.byteLength(body) };
+    response.writeHead(status, { ...framing, ...headers }).end(body);
   });
 }
 

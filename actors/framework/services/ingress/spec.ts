@@ -63,6 +63,8 @@ export function buildIngressSpec(deps: Deps, change: IngressChange): ServiceSpec
     argv: [INGRESS_PROGRAM],
     env: { [SETTINGS_VARIABLE]: JSON.stringify(settings) },
     resources: { cpus: 0.1, mem: 256, ports: 1 },
+    // Each connection takes memory, and a kill would end them all.
+    limits: { mem: 2048 },
     volumes: [{ name: DATA_VOLUME, scope: 'instance' }],
     config: [{ key: ROUTES_KEY, file: ROUTES_FILE, onChange: 'none' }],
     readinessCheck: { http: { path: '/ready' } },
