@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import { portNumber } from '../tasks/spec/container-info.ts';
+import { secretName } from '../tasks/spec/named-secrets.ts';
 
 export const INGRESS_SERVICE = 'mesozoo-ingress';
 /** The agent replaces this `argv` by the path of runtime/ingress/main.ts on its host. */
@@ -50,6 +51,10 @@ const settingFields = {
     .describe("The path of Caddy on the ingress hosts; default: `caddy` on the tasks' PATH"),
   httpPort: portNumber.describe('Default: 80'),
   httpsPort: portNumber.describe('Default: 443'),
+  certificates: z
+    .array(secretName)
+    .max(limits.namedSecretsPerTask)
+    .describe('Own certificates: secrets of `local`, each with a chain and its key in PEM format'),
 };
 export const ingressSettings = z.object(settingFields).partial();
 export type IngressSettings = z.output<typeof ingressSettings>;
@@ -68,6 +73,7 @@ export const ingressChange = z.strictObject({
   caddy: settingFields.caddy.nullish(),
   httpPort: settingFields.httpPort.nullish(),
   httpsPort: settingFields.httpsPort.nullish(),
+  certificates: settingFields.certificates.nullish(),
 });
 export type IngressChange = z.output<typeof ingressChange>;
 
@@ -95,7 +101,7 @@ export type CertificateStatus = z.output<typeof certificateStatus>;
 
 const ingressFault = z.object({
   kind: z.enum(['missing', 'tooOld', 'portTaken', 'portForbidden', 'exited', 'badCertificate']),
-  /** The program, its version, the port, Caddy's last words, or the certificate's number. */
+  /** The program, its version, the port, Caddy's last words, or the certificate's secret. */
   detail,
 });
 export type IngressFault = z.output<typeof ingressFault>;

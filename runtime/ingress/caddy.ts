@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
-import { anyText, parseChecked, record } from '#protocol/core/checks.ts';
+import { anyText, oneOf, parseChecked, record } from '#protocol/core/checks.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { type IngressFault, OLDEST_CADDY } from '#protocol/services/ingress.ts';
 import { tryReadText } from '../basics/try-read.ts';
@@ -14,7 +14,11 @@ const CHECK_INTERVAL_MS = 3000;
 const VERSION_TIMEOUT_MS = 30_000;
 const TCP_LISTEN = '0A';
 /** Caddy's log entry for an order that has failed. */
-const isOrderFailure = record({ identifier: anyText, error: anyText });
+const isOrderFailure = record({
+  logger: oneOf(['tls.obtain', 'tls.renew']),
+  identifier: anyText,
+  error: anyText,
+});
 
 export class Caddy {
   version: string | undefined;

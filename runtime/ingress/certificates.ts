@@ -59,16 +59,19 @@ interface OwnCertificate {
 }
 
 /** Caddy would not start with an unusable certificate, so that is left out, and is a fault. */
-export function readOwnCertificates(env: NodeJS.ProcessEnv) {
+export function readOwnCertificates(secrets: readonly string[]) {
   const usable: OwnCertificate[] = [];
   let fault: IngressFault | undefined;
-  for (let number = 1; env[CERTIFICATE_VARIABLE + number] !== undefined; number++) {
-    const pem = env[CERTIFICATE_VARIABLE + number]!;
+  for (const [index, secret] of secrets.entries()) {
+    const pem = process.env[CERTIFICATE_VARIABLE + index]!;
     try {
       createSecureContext({ cert: pem, key: pem });
       usable.push({ pem, leaf: new X509Certificate(pem) });
     } catch (error) {
-      fault = { kind: 'badCertificate', detail: toDetail(`number ${number}: ${error}`) };
+      fault = {
+        kind: 'badCertificate',
+        detail: toDetail(`${secret}: ${(error as Error).message}`),
+      };
     }
   }
   return { usable, fault };

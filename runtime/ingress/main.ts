@@ -31,7 +31,7 @@ async function main(): Promise<void> {
   process.umask(0o077);
   const written: IngressSettings = JSON.parse(process.env[SETTINGS_VARIABLE]!);
   const { ca = ingressDefaults.ca } = written;
-  const own = readOwnCertificates(process.env);
+  const own = readOwnCertificates(written.certificates ?? []);
   const settings: Settings = {
     ...ingressDefaults,
     ...written,
@@ -50,7 +50,8 @@ async function main(): Promise<void> {
   let table: RoutingTable = { domains: {}, peers: [] };
   const responder = createResponder(settings.httpPort, {
     getTable: () => table,
-    isReady: () => caddy.isServing,
+    // An unusable certificate must not be deployed to the next host.
+    isReady: () => caddy.isServing && own.fault === undefined,
   });
   await once(responder.listen(settings.responderPort, '127.0.0.1'), 'listening');
   if (settings.caRoot !== undefined) writeFileSync('ca-root.pem', settings.caRoot);

@@ -21,7 +21,8 @@ import { type FollowOptions, followChange } from '../../services/follow.ts';
 import { pollStatus, runUntilInterrupt, send } from '../../services/requests.ts';
 import { addSubcommand, detachOption } from './subcommand.ts';
 
-type IngressOptions = FollowOptions & Omit<IngressChange, 'hosts'>;
+type IngressOptions = FollowOptions &
+  Omit<IngressChange, 'hosts' | 'certificates'> & { readonly certificate?: string[] };
 
 export function addIngress(service: Command, deps: CommandDeps): void {
   const command = addSubcommand(
@@ -38,6 +39,11 @@ export function addIngress(service: Command, deps: CommandDeps): void {
     .option('--caddy <path>', 'the program on those hosts (default: caddy)')
     .option('--http-port <port>', 'instead of port 80', parseCount)
     .option('--https-port <port>', 'instead of port 443', parseCount)
+    .option(
+      '--certificate <secret>',
+      'an own certificate with its key, instead of those so far; repeatable',
+      (name: string, earlier: string[] = []) => [...earlier, name],
+    )
     .option(...detachOption);
   setAction(deps, command, async (context, hosts: string[], options: IngressOptions) => {
     const change = toChange(hosts, options);
@@ -58,6 +64,7 @@ function toChange(hosts: string[], options: IngressOptions): IngressChange {
     caddy: orDefault(caddy),
     httpPort,
     httpsPort,
+    certificates: options.certificate?.filter((name) => name !== ''),
   };
 }
 

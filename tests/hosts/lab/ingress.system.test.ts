@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { formatProblem, type Problem } from '#protocol/cluster/problems.ts';
 import type { IngressView } from '#protocol/services/ingress.ts';
 import { ISSUING_ROOT, installCaddy, Pebble } from './acme.ts';
-import type { LabHost } from './host.ts';
+import { DATA, type LabHost } from './host.ts';
 import { Lab } from './lab.ts';
 
 vi.setConfig({ testTimeout: 400_000, hookTimeout: 400_000 });
@@ -152,9 +152,38 @@ test("no request fails through an update, a renewal or another application's dom
   expect(result.echoes).toBeGreaterThan(0);
 });
 
+test('an own certificate replaces that of the CA, and other accounts cannot read its key', async () => {
+  await head.runOk(`set -e; mesozoo service rm blog echo
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=own \
+      -addext 'subjectAltName=DNS:*.example.test' -keyout key.pem -out /mnt/own.pem
+    cat /mnt/own.pem key.pem | mesozoo secret set ingress/own --owner local
+    mesozoo service ingress --certificate ingress/own`);
+  for (const { address } of hosts)
+    await outside.runOk(
+      `curl -fsS --cacert /mnt/own.pem --connect-to ::${address}: https://${SHOP}`,
+    );
+  const search = `grep -rlsa -D skip 'BEGIN.*PRIVATE KEY' ${DATA} /proc/[0-9]*/environ --exclude-dir=releases`;
+  expect((await head.run(search, 'root')).all).toContain('environ');
+  expect((await head.run(search, 'ada')).all).toBe('');
+});
+
 test('an ingress host can leave', async () => {
-  lab.pointName(SHOP, [head]);
-  await head.runOk('mesozoo service rm blog echo && mesozoo leave n2');
+  await head.runOk('mesozoo leave n2');
   expect(await listProblems()).not.toMatch(/INGRESS_|VOLUME_/);
-  expect(await outside.runOk(`${CURL} https://${SHOP}`)).toContain(SHOP);
+  expect(await outside.runOk(`curl -fsS --cacert /mnt/own.pem https://${SHOP}`)).toContain(SHOP);
+});
+
+test('an ordinary account is told how to get its ports, and to replace an old Caddy', async () => {
+  const desk = await lab.addInstalledHost('desk');
+  await desk.runOk(`cd /usr/local/bin; printf '#!/bin/sh\\necho v2.5.2' >caddy; chmod 755 caddy`);
+  await desk.runOk(
+    'mesozoo up --detach --no-example --coords 1 --masters 1 --data /tmp/ada',
+    'ada',
+  );
+  const run = async (rest = '') => (await desk.run(`mesozoo service ingress ${rest}`, 'ada')).all;
+  expect(await run('desk')).toContain('Caddy 2.5.2 on desk is too old');
+  await installCaddy([desk]);
+  await expect.poll(run, patiently).toContain('may not listen on port 80');
+  await desk.runOk(/"(sysctl .*?)"/.exec(await run())![1]!);
+  await expect.poll(run, patiently).toMatch(/desk +serving/);
 });

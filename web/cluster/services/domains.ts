@@ -12,10 +12,14 @@ import { certificateStates, State } from './states.ts';
 export function Domains(): Content {
   const { hosts = [], domains = [] } = useRequest('service.ingress', {}).value ?? {};
   if (domains.length === 0) return undefined;
-  const certificates = domains.flatMap((one) => one.certificates.find(({ message }) => message) ?? []);
+  const certificates = domains.flatMap(
+    (one) => one.certificates.find(({ message }) => message) ?? [],
+  );
   const messages = [...hosts, ...certificates].flatMap(({ message }) => message ?? []);
   if (hosts.length === 0)
-    messages.push('no host runs the ingress: an operator can run "mesozoo service ingress HOST..."');
+    messages.push(
+      'no host runs the ingress: an operator can run "mesozoo service ingress HOST..."',
+    );
   return html`<${Panel} title="Domains" note=${formatNumber(domains.length)}>
     <table>
       <thead><tr>

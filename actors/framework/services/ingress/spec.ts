@@ -4,6 +4,7 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { OLDEST_CLUSTER_VERSION, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import {
+  CERTIFICATE_VARIABLE,
   DATA_VOLUME,
   INGRESS_PROGRAM,
   INGRESS_SERVICE,
@@ -62,6 +63,10 @@ export function buildIngressSpec(deps: Deps, change: IngressChange): ServiceSpec
     constraints: [{ attribute: 'hostname', in: hosts, or: agents }],
     argv: [INGRESS_PROGRAM],
     env: { [SETTINGS_VARIABLE]: JSON.stringify(settings) },
+    namedSecrets: settings.certificates?.map((name, at) => ({
+      name,
+      env: CERTIFICATE_VARIABLE + at,
+    })),
     resources: { cpus: 0.1, mem: 256, ports: 1 },
     // Each connection takes memory, and a kill would end them all.
     limits: { mem: 2048 },
