@@ -121,6 +121,14 @@ test('a change of the hosts leaves the other hosts alone, and keeps the settings
   expect(cluster.problems).toEqual([]);
 });
 
+test('a host can be removed while another one is failing', () => {
+  const cluster = new IngressCluster();
+  cluster.setIngress({ hosts: ['a1.host', 'a2.host', 'a3.host'] });
+  cluster.setReady(cluster.ingress.find(({ agent }) => agent.agentId === 'a1')!, false);
+  cluster.setIngress({ hosts: ['a1.host', 'a2.host'] });
+  expect(cluster.ingressAgents).toEqual(['a1', 'a2']);
+});
+
 test('a drained ingress host stops its instance, and its loss is no lost volume', () => {
   const cluster = new IngressCluster();
   cluster.setIngress({ hosts: ['a1.host', 'a2.host'] });
