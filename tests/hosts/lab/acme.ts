@@ -10,7 +10,7 @@
  */
 import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { UNPACKED_ROOT } from '#tests/prerequisites/debian.ts';
+import { which } from '#supervisor/core/programs.ts';
 import { ensureCondaProgram } from '#tests/support/conda.ts';
 import type { LabHost } from './host.ts';
 import type { Lab } from './lab.ts';
@@ -21,14 +21,12 @@ export const ISSUING_ROOT = `${DIRECTORY}/issuing-root.pem`;
 /** On every host: the certificate of Pebble's own server. */
 export const SERVER_ROOT = `${DIRECTORY}/server.pem`;
 
-const getUnpacked = (name: string) => join(UNPACKED_ROOT, 'usr/bin', name);
-
 /** Puts Caddy on the PATH of the hosts: Debian's, which is the oldest that works, or a recent one. */
 export async function installCaddy(
   hosts: readonly LabHost[],
   source: 'debian' | 'conda-forge' = 'debian',
 ): Promise<void> {
-  const program = source === 'debian' ? getUnpacked('caddy') : await ensureCondaProgram('caddy');
+  const program = source === 'debian' ? which('caddy')! : await ensureCondaProgram('caddy');
   for (const host of hosts) {
     // The ingress may try to run the file at any moment.
     copyFileSync(program, host.path('/usr/local/bin/caddy.new'));
@@ -46,7 +44,7 @@ export class Pebble {
     const directory = join(lab.outside, 'pebble');
     mkdirSync(directory);
     chmodSync(directory, 0o755);
-    copyFileSync(getUnpacked('pebble'), join(directory, 'pebble'));
+    copyFileSync(which('pebble')!, join(directory, 'pebble'));
     const pebble = {
       listenAddress: ':14000',
       managementListenAddress: '127.0.0.1:15000',

@@ -44,7 +44,7 @@ function apply(name: string, listen: number, domain: string, more = {}): Promise
 
 async function listProblems(): Promise<string> {
   const json = await head.runOk('mesozoo status --json || true');
-  const { problems }: { problems: Problem[] } = JSON.parse(json);
+  const { problems }: { problems: Problem[] } = JSON.parse(json).health;
   const own = problems.filter(({ code }) => /^(INGRESS|CERTIFICATE|VOLUME)_/.test(code));
   return own.map((one) => `${one.code} ${formatProblem(one)}`).join('\n');
 }
