@@ -63,8 +63,8 @@ Contexts are stored in ~/.config/mesozoo/config.json ($XDG_CONFIG_HOME), readabl
 MESOZOO_CONFIG select another file. Precedence: --nats or --context, MESOZOO_NATS, MESOZOO_CONTEXT, the current context.
 
 Examples:
-  (eval "$(ssh head mesozoo user login ada)" && mesozoo context add prod --use)
   mesozoo context add test --nats nats://127.0.0.1:4522
+  (eval "$(ssh head mesozoo user login ada)" && mesozoo context add prod --use)
   mesozoo context ls
   mesozoo --context test ps`,
     );

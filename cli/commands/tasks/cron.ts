@@ -23,8 +23,9 @@ import {
   createSubmitEnvironment,
   type SubmitEnvironment,
 } from '../../tasks/options/submit-environment.ts';
+import { addSubmitOptions } from '../../tasks/options/submit-options.ts';
 import { reportTaskEnd, taskToExitCode } from '../../tasks/task-end.ts';
-import { addSubmitOptions, buildRequest, type SubmitOptions } from './submit.ts';
+import { buildRequest, type SubmitOptions } from './submit.ts';
 import { rejectTaskOptions } from './submit-job.ts';
 
 interface AddOptions extends SubmitOptions, Pick<ScheduleInput, 'missed' | 'overlap' | 'replace'> {

@@ -45,12 +45,18 @@ const getLastTask = () => world.call('task.get', { taskId: show().lastRun!.taskI
 
 describe('a run', () => {
   test('has the last good version, and its own command, time limit and resources', () => {
-    deploy({ timeoutSeconds: 90, resources: { mem: 128 } }, { secrets: { TOKEN: 'hush' } });
+    world.call('secret.set', { name: 'shop/db', value: 'hush' });
+    const namedSecrets = [{ name: 'shop/db', env: 'PGPASSWORD' }];
+    deploy(
+      { timeoutSeconds: 90, resources: { mem: 128 } },
+      { secrets: { TOKEN: 'hush' }, namedSecrets },
+    );
     awaitDueTime();
     expect(getLastTask()).toMatchObject({
       payload: { secrets: ['TOKEN'] },
       request: {
         name,
+        namedSecrets,
         timeoutSeconds: 90,
         resources: { cpus: 0.1, mem: 128 },
         env: { RELEASE: '1', MESOZOO_SCHEDULE: name, MESOZOO_SERVICE: 'shop-web' },
