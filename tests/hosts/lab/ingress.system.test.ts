@@ -183,7 +183,8 @@ test('an ordinary account is told how to get its ports, and to replace an old Ca
   const run = async (rest = '') => (await desk.run(`mesozoo service ingress ${rest}`, 'ada')).all;
   expect(await run('desk')).toContain('Caddy 2.5.2 on desk is too old');
   await installCaddy([desk]);
-  await expect.poll(run, patiently).toContain('may not listen on port 80');
-  await desk.runOk(/"(sysctl .*?)"/.exec(await run())![1]!);
-  await expect.poll(run, patiently).toMatch(/desk +serving/);
+  const show = () => run();
+  await expect.poll(show, patiently).toContain('may not listen on port 80');
+  await desk.runOk(/"(sysctl .*?)"/.exec(await show())![1]!);
+  await expect.poll(show, patiently).toMatch(/desk +serving/);
 });
