@@ -39,7 +39,7 @@ import { openUptimeRecord, readUptime } from '#runtime/agent/host/uptime.ts';
 import { openVolumeDirectories } from '#runtime/agent/host/volume-directories.ts';
 import { awaitDiskSpace, checkDisk, freeDisk } from '#runtime/agent/sandbox/disk-reserve.ts';
 import { buildAgentUrl, LocalTaskFiles } from '#runtime/agent/task-files/task-files.ts';
-import { createVolumeImporter } from '#runtime/agent/volume-transfer/importer.ts';
+import { createVolumeImporter } from '#runtime/agent/task-files/volume-importer.ts';
 import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { followKeyring, loadLocalSecret } from '#runtime/auth/secrets-file.ts';
 import { systemClock } from '#runtime/basics/clock.ts';

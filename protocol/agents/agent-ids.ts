@@ -3,7 +3,7 @@
  * Subjects and keys are derived from the id alone, so authorizing an agent needs no lookup
  * (decision 50).
  */
-import type { AgentId } from '../core/ids.ts';
+import { type AgentId, getAgentName } from '../core/ids.ts';
 
 const JOINED_HOST_AGENT_ID = /^([A-Za-z0-9][A-Za-z0-9_-]{0,62})-M[0-9a-f]{8}-S\d{1,4}$/;
 
@@ -31,13 +31,7 @@ export function newAgentId(
   return `${readable ? `${readable}-` : ''}${unique}-${end}` as AgentId;
 }
 
-/**
- * Returns the display name: the id without its random suffix. Successive agents on one host share
- * it.
- */
-export function getAgentName(agentId: string): string {
-  return /^(.+)-(?:M[0-9a-f]{8}|[0-9a-f]{16})-S\d{1,4}$/.exec(agentId)?.[1] ?? agentId;
-}
+export { getAgentName };
 
 /** The first host names its agents `agent-N`; the others use their host id. */
 export function isAgentOnHost({ id }: { id: string }, isFirst: boolean, agentId: string): boolean {

@@ -1,8 +1,8 @@
 /** Describes how full a volume is, in the same words for the overview and for a service's status. */
 
-import { getAgentName } from '../agents/agent-ids.ts';
 import { LOCAL_USER } from '../auth/owners.ts';
 import { formatMebibytes } from '../core/format.ts';
+import { getAgentName } from '../core/ids.ts';
 import type { Problem } from './problems.ts';
 import {
   activeMoveStates,

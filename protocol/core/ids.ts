@@ -60,3 +60,11 @@ export function ballotMember(ballot: Ballot): MemberId {
 
 export const NO_BALLOT = 0 as Ballot;
 export const NO_SLOT = 0 as Slot;
+
+/**
+ * Returns an agent's display name: its id without the random suffix. Successive agents on one host
+ * share it.
+ */
+export function getAgentName(agentId: string): string {
+  return /^(.+)-(?:M[0-9a-f]{8}|[0-9a-f]{16})-S\d{1,4}$/.exec(agentId)?.[1] ?? agentId;
+}

@@ -9,8 +9,8 @@ import { silentLog as log } from '#actors/testing/silent-log.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import type { FileReplies } from '#protocol/tasks/spec/task-files.ts';
 import type { RunAsRoot } from '#runtime/agent/host/run-as-root.ts';
+import { createVolumeImporter } from '#runtime/agent/task-files/volume-importer.ts';
 import { VolumeExporter } from '#runtime/agent/volume-transfer/exporter.ts';
-import { createVolumeImporter } from '#runtime/agent/volume-transfer/importer.ts';
 import { TestAgent } from './agent.ts';
 import { TestEngine } from './engine.ts';
 

@@ -16,7 +16,6 @@ import { closeDirectory, makeTraversable } from '../../storage/traversable.ts';
 import { toFileError } from '../file-readers/file-errors.ts';
 import { CLOSED_VOLUMES, linkClosedVolumes, locateVolume } from '../host/closed-volumes.ts';
 import { measureDiskSpace } from '../host/disk-space.ts';
-import { type FileRequester, RETRY_TIMEOUT_MS, withRetries } from '../task-files/client.ts';
 import {
   connectPipe,
   createRunner,
@@ -27,7 +26,8 @@ import {
   type RunScript,
   TAR_OPTIONS,
   type TransferDeps,
-} from './programs.ts';
+} from '../volume-transfer/programs.ts';
+import { type FileRequester, RETRY_TIMEOUT_MS, withRetries } from './client.ts';
 
 export interface ImporterDeps extends TransferDeps {
   /** Returns a function that sends one request, with its grant, to the agent's HTTP port. */
