@@ -77,7 +77,7 @@ export const volumeEndpoints = {
     reply: replyType<{ readonly volumes: readonly VolumeView[]; readonly more: boolean }>(),
     permission: 'user',
     audit: 'none',
-    webUi: false,
+    webUi: true,
   }),
   'volume.grow': defineEndpoint({
     description: 'Increases the size of a volume, also while tasks use it.',

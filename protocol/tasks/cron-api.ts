@@ -147,7 +147,7 @@ export const cronEndpoints = {
     reply: replyType<{ schedules: ScheduleView[]; more: boolean }>(),
     permission: 'user',
     audit: 'none',
-    webUi: false,
+    webUi: true,
     maxBytes: limits.submissionBytes,
   }),
   /** Fails with BAD_REQUEST if the previous run has not ended and may not be overlapped. */

@@ -40,6 +40,10 @@ export function serviceCases(fixture: () => Fixture): void {
     const spec = { ...shop, count: 2, command, listen: await reservePort(), protocol: 'http' };
     await call('service.apply', { ...spec, env: { RELEASE: 'old' } });
     await see('shop Healthy 2 of 2 1 Succeeded');
+    await press('Overview');
+    await see('shop Healthy 2 of 2', '.service-summary');
+    await press('All 1');
+    await see('Last deployment', '.service-list');
     await expectAccessible(opened);
     await page.keyboard.press('j');
     await page.keyboard.press('Enter');
@@ -66,6 +70,45 @@ export function serviceCases(fixture: () => Fixture): void {
     await see('Version 2 was deployed');
     await see('No instance matches');
   });
+
+  test(
+    'schedules, volumes and domains are listed, and problems link to them',
+    testOptions,
+    async () => {
+      const { call, open } = fixture();
+      const opened = await open('#/volumes');
+      const { see, press } = opened;
+      await call('volume.create', { name: 'uploads', sizeMiB: 8 });
+      await see('uploads Free', '.list-page');
+      await expectAccessible(opened);
+      await call('volume.remove', { name: 'uploads' });
+      await see('There are no volumes yet');
+
+      const task = { name: 'nightly', command: 'exit 3', resources: { cpus: 0.01 } };
+      await call('cron.add', { schedule: '@yearly', task });
+      await call('cron.run', { name: 'nightly' });
+      await press('Overview');
+      await press('View schedule');
+      await see('nightly Failing failed', '.list-page');
+      await expectAccessible(opened);
+      await call('cron.remove', { name: 'nightly' });
+
+      const ports = [
+        {
+          name: 'http',
+          listen: await reservePort(),
+          protocol: 'http',
+          domains: ['shop.example.org'],
+        },
+      ];
+      await call('service.apply', { name: 'site', count: 0, command: 'true', ports });
+      await press('Domains');
+      await see('shop.example.org – site', '.list-page');
+      await see('No host serves HTTPS yet');
+      await expectAccessible(opened);
+      await call('service.remove', { name: 'site' });
+    },
+  );
 
   test('a failed version links to its output and its charts', testOptions, async () => {
     const { call, open } = fixture();

@@ -48,12 +48,15 @@ export function getProblemAlerts({ problems }: Overview, nowMs: number): readonl
 }
 
 function findAction(object: string): Alert['action'] {
-  const [kind, name = ''] = object.split('/');
+  const [kind, name = '', ownName = ''] = object.split('/');
   if (kind === 'service') return ['View service', buildHref('services', name)];
   if (kind === 'task') return ['View task', buildHref('task', name)];
   if (kind === 'framework') return ['Details', buildHref('frameworks', name)];
   if (kind === 'host') return ['View agents', buildHref('agents', '', { q: name })];
-  if (kind === 'schedule') return ['View tasks', buildHref('tasks', '', { q: `owner:${name}` })];
+  if (kind === 'schedule')
+    return ['View schedule', buildHref('schedules', '', { q: `${ownName} ${name}` })];
+  if (kind === 'volume') return ['View volume', buildHref('volumes', '', { q: name })];
+  if (kind === 'domain') return ['View domain', buildHref('domains', '', { q: name })];
   return kind === 'coords' || kind === 'masters' ? ['View quorum', buildHref('quorum')] : undefined;
 }
 

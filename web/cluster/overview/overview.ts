@@ -11,6 +11,7 @@ import { type RequestState, usePolling, useRequest } from '../api/use-request.ts
 import { Command } from '../components/command.ts';
 import { formatNumber } from '../components/format.ts';
 import { Panel } from '../components/panel.ts';
+import { Prose } from '../components/prose.ts';
 import { StatusIcon } from '../components/status-icon.ts';
 import { Clock, Since } from '../components/time.ts';
 import { rowKeys, useKeys } from '../navigation/keys.ts';
@@ -32,6 +33,7 @@ import {
   getTaskRows,
   RECENT_FAILURES_QUERY,
 } from './alerts.ts';
+import { ServicesPanel } from './services.ts';
 import { MetricsPanel, Summary } from './summary.ts';
 
 const ROLES_SHOWN = 10;
@@ -72,6 +74,7 @@ export function OverviewPage(): VNode {
         <${Shares} result=${roles} total=${overview.value?.resources.total ?? {}} />
       </div>
       <div class="column">
+        <${ServicesPanel} />
         <${Panel} title="Agents" result=${overview} side=${html`<a class="link" href="#/agents">All agents</a>`}
           note=${columns && (columns.some((column) => column?.agentId) ? 'one column per agent' : 'most allocated first')}>
           ${columns ? html`<${AllocationColumns} overview=${overview.value} /><${AllocationLegend} isLending=${!!overview.value?.resources.lending?.lent.cpus} />` : overview.value && html`<p class="empty">No agents are registered.</p>`}
@@ -111,7 +114,7 @@ function Alerts({ title, name, alerts, result }: AlertsProps): VNode {
       ${alerts.map(
         ({ severity, title, text, note, sinceMs, action }) => html`<li key=${note ?? title}>
           <${StatusIcon} kind=${severity} label=${severity === 'fail' ? 'Critical' : 'Warning'} />
-          <div><h3>${title}</h3><p>${text}</p>${note && html`<small>${note}</small>`}</div>
+          <div><h3>${title}</h3>${text && html`<${Prose} text=${text} />`}${note && html`<small>${note}</small>`}</div>
           <small>${sinceMs && html`<${Since} atMs=${sinceMs} />`}</small>
           ${action && html`<a class="button" data-row href=${action[1]}>${action[0]}</a>`}
         </li>`,

@@ -4,7 +4,6 @@ import type { VNode } from 'preact';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
 import { UNLIMITED_SIZE } from '../../../protocol/cluster/volume-usage.ts';
-import { formatMebibytes } from '../../../protocol/core/format.ts';
 import { listProxiedPorts } from '../../../protocol/services/ports.ts';
 import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
 import { html } from '../../ui/html.ts';
@@ -13,6 +12,7 @@ import { ChartLink } from '../components/chart-link.ts';
 import { formatNumber, formatPart, pluralize } from '../components/format.ts';
 import { Panel } from '../components/panel.ts';
 import { StatusIcon } from '../components/status-icon.ts';
+import { formatVolumeUsage } from '../lists/volumes.ts';
 import { buildHref } from '../navigation/route.ts';
 import { toSentence } from '../tasks/explanation.ts';
 import { mayManage, ServiceActions } from './actions.ts';
@@ -119,18 +119,10 @@ function Volumes({ volumes }: { volumes: readonly VolumeView[] }): VNode {
   const rest = volumes.length - shown.length;
   return html`<${Panel} title="Volumes">
     <ul class="pad service-details">
-      ${shown.map((one) => html`<li key=${one.id}>${one.name}: ${formatVolumeUsage(one)}, on ${getAgentName(one.agentId)}${one.state === 'away' && ', which is unreachable'}</li>`)}
+      ${shown.map((one) => html`<li key=${one.id}>${one.name}: ${one.state === 'lost' ? 'lost' : formatVolumeUsage(one)}, on ${getAgentName(one.agentId)}${one.state === 'away' && ', which is unreachable'}</li>`)}
       ${rest > 0 && html`<li>and ${formatNumber(rest)} more</li>`}
     </ul>
   <//>`;
-}
-
-/** `usedMiB` is absent until the agent has measured the volume. */
-function formatVolumeUsage({ state, usedMiB, sizeMiB }: VolumeView): string {
-  if (state === 'lost') return 'lost';
-  if (sizeMiB === UNLIMITED_SIZE)
-    return usedMiB === undefined ? 'no limit' : `${formatMebibytes(usedMiB)} used, no limit`;
-  return usedMiB === undefined ? formatMebibytes(sizeMiB) : formatPart('disk', usedMiB, sizeMiB);
 }
 
 function Settings({ service }: { service: ServiceStatus }): VNode {

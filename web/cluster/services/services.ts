@@ -3,7 +3,7 @@ import type { VNode } from 'preact';
 import { listProxiedPorts } from '../../../protocol/services/ports.ts';
 import { assessService, serviceConditions } from '../../../protocol/services/service-alerts.ts';
 import type { ServiceSummary } from '../../../protocol/services/service-views.ts';
-import { html } from '../../ui/html.ts';
+import { type Content, html } from '../../ui/html.ts';
 import { clusterNowMs } from '../api/connection.ts';
 import { useRequest } from '../api/use-request.ts';
 import { Command } from '../components/command.ts';
@@ -74,7 +74,7 @@ function toGroupedRows(services: readonly ServiceSummary[]): VirtualRow[] {
 }
 
 function toRow(service: ServiceSummary): VirtualRow {
-  const { name, ready, completed = 0, desired } = service;
+  const { name } = service;
   const ports = listProxiedPorts(service).map(
     ({ listen, protocol }, at) => html`${at > 0 && ', '}${listen} <small>${protocol}</small>`,
   );
@@ -83,13 +83,18 @@ function toRow(service: ServiceSummary): VirtualRow {
     renderCells: (tabIndex) => html`
       <td><a data-row tabindex=${tabIndex} href=${buildHref('services', name)}><b>${name}</b></a></td>
       <td><${State} of=${serviceStates[service.state]} /></td>
-      <td>${completed > 0 && completed >= desired ? '–' : html`${formatNumber(ready)} <small>of ${formatNumber(desired - completed)}</small>`}</td>
+      <td>${formatReady(service)}</td>
       <td class="wide-only">${service.version}</td>
       <td class="wide-only"><${State} of=${deploymentStates[service.deploymentState]} /></td>
       <td class="optional">${ports.length === 0 ? '–' : ports}</td>
       <td class="optional">${service.owner}</td>
       <td class="optional">${service.queue}</td>`,
   };
+}
+
+export function formatReady({ ready, completed = 0, desired }: ServiceSummary): Content {
+  if (completed > 0 && completed >= desired) return '–';
+  return html`${formatNumber(ready)} <small>of ${formatNumber(desired - completed)}</small>`;
 }
 
 function EmptyList(): VNode {

@@ -9,7 +9,7 @@ import type {
 import { html } from '../../ui/html.ts';
 import { StatusIcon, type StatusKind } from '../components/status-icon.ts';
 
-type Appearance = readonly [icon: StatusKind, label: string];
+export type Appearance = readonly [icon: StatusKind, label: string];
 
 export const serviceStates: Readonly<Record<ServiceState, Appearance>> = {
   crashLoop: ['fail', 'Crash loop'],

@@ -3,6 +3,9 @@ import type { VNode } from 'preact';
 import { Agents } from '../agents/agents.ts';
 import { Charts } from '../charts/charts.ts';
 import { Frameworks } from '../frameworks/frameworks.ts';
+import { Domains } from '../lists/domains.ts';
+import { Schedules } from '../lists/schedules.ts';
+import { Volumes } from '../lists/volumes.ts';
 import { OverviewPage } from '../overview/overview.ts';
 import { Quorum } from '../quorum/quorum.ts';
 import { Znodes } from '../quorum/znodes.ts';
@@ -25,6 +28,9 @@ export const views: readonly ViewRow[] = [
   { name: 'submit', title: 'Submit', View: Submit },
   { name: 'overview', title: 'Overview', View: OverviewPage },
   { name: 'services', title: 'Services', View: Services },
+  { name: 'schedules', title: 'Schedules', View: Schedules },
+  { name: 'volumes', title: 'Volumes', View: Volumes },
+  { name: 'domains', title: 'Domains', View: Domains },
   { name: 'agents', title: 'Agents', View: Agents },
   { name: 'roles', title: 'Roles', View: Roles },
   { name: 'frameworks', title: 'Frameworks', View: Frameworks },
@@ -39,6 +45,9 @@ export const navigation: readonly (readonly [name: string, title: string, ...oth
     ['overview', 'Overview'],
     ['tasks', 'Tasks', 'task'],
     ['services', 'Services'],
+    ['schedules', 'Schedules'],
+    ['volumes', 'Volumes'],
+    ['domains', 'Domains'],
     ['agents', 'Agents'],
     ['roles', 'Roles'],
     ['frameworks', 'Frameworks'],
