@@ -89,9 +89,12 @@ test('a host waits for its volume, stays at a cancellation, and leaves if the da
   await runOk('echo damaged > BACKUP.tar');
   expect((await run(fill!)).code).not.toBe(0);
   expect((await run(accept!)).all).toContain('is empty');
-  await runOk('echo orders > rows && chmod 600 rows && tar -cf BACKUP.tar rows');
+  await runOk(
+    'mkdir -m 755 old && echo orders > old/rows && chmod 600 old/rows && tar -C old -cf BACKUP.tar .',
+  );
   await runOk(`${fill} && ${accept}`);
   await expect
     .poll(async () => (await run('mesozoo service logs shop-db')).all, WAIT)
     .toContain('has orders');
+  expect(await runOk('stat -c %a head/agent-1/volumes/shop_db_*')).toBe('700');
 }, 300_000);

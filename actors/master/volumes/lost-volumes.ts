@@ -1,9 +1,8 @@
-/** The advice for a lost volume, and the checks before its service may continue. */
+/** The advice for a lost volume. */
 
 import type { Problem } from '#protocol/cluster/problems.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { formatVolumeName, UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
 import type { LostVolume, Volume } from '../scheduling/ledger/reservations.ts';
 
 /**
@@ -38,14 +37,6 @@ export function describeLoss(
     message: `the volume ${formatVolumeName(view)} is lost, because ${how}`,
     remedy: hasOldCopy
       ? `to continue with its data from before the move, run "mesozoo volume accept ${name}"`
-      : `to restore it, run ${steps.join(', then ')}; to start without the data, add --empty to the last`,
+      : `to restore it, run ${steps.join(', then ')}; to start without the data, run "mesozoo volume accept ${name} --empty"`,
   };
-}
-
-/** `finding` says why the volume cannot be taken to have data, such as "is empty". */
-export function refuseEmpty({ qualifiedName: name }: VolumeView, finding: string): MesozooError {
-  return new MesozooError(
-    'VOLUME_EMPTY',
-    `the volume ${name} ${finding}, so its service would start without its data: restore it as "mesozoo status" says, or if you mean that, run "mesozoo volume accept ${name} --empty"`,
-  );
 }

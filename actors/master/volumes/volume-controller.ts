@@ -13,10 +13,8 @@ import type { BundledFramework } from '../../client/system/bundled-framework.ts'
 import type { Caller } from '../../shared/auth/caller.ts';
 import { requireManagePermission, requirePermission } from '../../shared/auth/caller.ts';
 import type { Holder } from '../../shared/auth/shared-limit.ts';
-import type { RequestContext } from '../../shared/scheduler/handlers.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
-import type { AgentRelay } from '../relay/relay.ts';
 import type { Ledger, ResourcePool } from '../scheduling/ledger/ledger.ts';
 import {
   type LostVolume,
@@ -24,7 +22,7 @@ import {
   type Volume,
 } from '../scheduling/ledger/reservations.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
-import { describeLoss, refuseEmpty } from './lost-volumes.ts';
+import { describeLoss } from './lost-volumes.ts';
 import type { MoveStore } from './move-store.ts';
 import type { VolumeManager } from './volume-manager.ts';
 
@@ -34,7 +32,6 @@ export interface VolumeControllerDeps {
   readonly offers: OfferManager;
   readonly volumes: VolumeManager;
   readonly users: Pick<UserStore, 'maySubmitSomewhere' | 'has' | 'getHolder' | 'isEmpty'>;
-  readonly relay: Pick<AgentRelay, 'probeVolume'>;
   readonly moves: MoveStore;
 }
 
@@ -189,64 +186,6 @@ export class VolumeController {
           `${subject} cannot grow to ${sizeMiB} MiB: ${agentId} would need ${neededMiB} MiB of free disk, and has ${freeMiB}: ask for less, or remove a volume`,
         );
     }
-  }
-
-  /**
-   * Changes nothing if the volume is not lost. Fails with NO_VOLUME, NO_AGENT, NOT_ALLOWED,
-   * VOLUME_IN_USE or VOLUME_EMPTY.
-   */
-  accept(
-    request: Request<'accept'>,
-    { caller, respond, refuse }: RequestContext<VolumeView>,
-  ): void {
-    const { ledger, relay } = this.deps;
-    const { volume, current } = this.checkAcceptance(request, caller);
-    const view = this.toView(current ?? volume);
-    if (request.empty || ledger.reservations.getLostVolume(volume.name) === undefined) {
-      ledger.reservations.removeLostVolume(volume.name);
-      respond(view);
-      return;
-    }
-    if (current === undefined) throw refuseEmpty(view, 'does not exist');
-    // Only the directory tells: a task may have run there and failed, and the usage is seconds old.
-    const onProbed = (hasFiles: boolean) => {
-      // The volume may have been removed or replaced while the agent looked.
-      const isSame = ledger.reservations.getNamedVolume(volume.name)?.id === current.id;
-      if (!hasFiles || !isSame) return refuse(refuseEmpty(view, 'is empty'));
-      // Someone may have restored the directory by hand. No launch may create it anew from now on.
-      ledger.reservations.updateVolume(current, { wasUsed: true });
-      ledger.reservations.removeLostVolume(volume.name);
-      respond(this.toView(current));
-    };
-    relay.probeVolume(current.agentId, current.id, onProbed, () =>
-      refuse(refuseEmpty(view, `may be empty (${current.agentId} has not answered)`)),
-    );
-  }
-
-  /** `current` is the volume that has the name now, if any. */
-  private checkAcceptance({ name }: Request<'accept'>, caller: Caller) {
-    const { ledger, agents, volumes } = this.deps;
-    const volume = this.resolveManaged(name, caller, true);
-    const current = ledger.reservations.getNamedVolume(volume.name);
-    if (current !== undefined && !agents.isActive(current.agentId))
-      throw new MesozooError(
-        'NO_AGENT',
-        `the volume "${name}" is on ${current.agentId}, which is away: wait for the agent, or if it will not return, run "mesozoo agent gone ${current.agentId} --lose-volumes" first`,
-      );
-    const scopes = new Set(volumes.listClaims(volume).map(({ scope }) => scope));
-    if (current === undefined && scopes.has('external') && !scopes.has('application'))
-      throw new MesozooError(
-        'NO_VOLUME',
-        `a service does not create its shared volume "${name}": run "mesozoo volume create ${name}" first`,
-      );
-    const isLost = ledger.reservations.getLostVolume(volume.name) !== undefined;
-    const task = isLost && current && volumes.findBatchUser(current);
-    if (task)
-      throw new MesozooError(
-        'VOLUME_IN_USE',
-        `the task ${task} may still be filling the volume "${name}": wait for its end, or kill it`,
-      );
-    return { volume, current };
   }
 
   /** Throws NO_VOLUME, VOLUME_IN_USE, NOT_ALLOWED. */

@@ -77,8 +77,12 @@ export function submitFill(deps: Deps, qualifiedName: string, caller: Caller): s
       'BAD_REQUEST',
       `no task of ${service.name} can start: ${wait.explain()}`,
     );
+  const directory = `"$${toVolumeVariable(name)}"`;
+  // The archive's entry "." would open the volume to the host's other accounts. An image chooses
+  // the mode of its volumes, which those accounts cannot reach.
+  const keepPrivate = definition.request.image ? '' : `trap 'chmod 700 ${directory}' EXIT; `;
   const { container, ...base } = buildCommandRequest(deps, service, definition, 'run', {
-    command: `tar --numeric-owner -xpf - -C "$${toVolumeVariable(name)}"`,
+    command: `${keepPrivate}tar --numeric-owner -xpf - -C ${directory}`,
     resources: FILL_RESOURCES,
     timeoutSeconds: deps.getTimeLimits(definition.request.queue).longest?.seconds,
   });

@@ -11,6 +11,7 @@ import type { AgentController } from '../../operators/agent-controller.ts';
 import type { Operators } from '../../operators/operators.ts';
 import { describeIgnored } from '../../operators/role-settings.ts';
 import type { Allocator } from '../../scheduling/allocator/allocator.ts';
+import { type AcceptanceDeps, acceptVolume } from '../../volumes/acceptance.ts';
 import { cancelMove, type MoveRequestDeps, startMove } from '../../volumes/move-requests.ts';
 
 export function createRoleHandlers({
@@ -71,7 +72,7 @@ export function createAgentHandlers(
 }
 
 export function createVolumeHandlers(
-  deps: MoveRequestDeps,
+  deps: MoveRequestDeps & AcceptanceDeps,
   tasks: BundledFramework,
 ): EndpointHandlers<EndpointsIn<'volume'>> {
   const volumes = deps.volumeController;
@@ -79,7 +80,7 @@ export function createVolumeHandlers(
     'volume.create': (request, caller) => volumes.create(request, caller),
     'volume.list': (request) => volumes.list(request),
     'volume.grow': (request, caller) => volumes.grow(request, caller),
-    'volume.accept': { handle: (request, context) => volumes.accept(request, context) },
+    'volume.accept': { handle: (request, context) => acceptVolume(deps, request, context) },
     'volume.move': (request, caller) => startMove(deps, request, caller),
     'volume.cancelMove': (request, caller) => cancelMove(deps, request, caller),
     'volume.remove': (request, caller) => volumes.remove(request, caller, tasks),
