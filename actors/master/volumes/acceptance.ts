@@ -3,14 +3,21 @@
 import type { z } from 'zod';
 import type { VolumeView, volumeRequests } from '#protocol/cluster/volume-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import type { RequestContext } from '../../shared/scheduler/handlers.ts';
-import type { AgentRelay } from '../relay/relay.ts';
 import type { VolumeController, VolumeControllerDeps } from './volume-controller.ts';
 
 export interface AcceptanceDeps
   extends Pick<VolumeControllerDeps, 'ledger' | 'agents' | 'volumes'> {
-  readonly relay: Pick<AgentRelay, 'probeVolume'>;
+  readonly relay: {
+    probeVolume(
+      agentId: AgentId,
+      volumeId: string,
+      respond: (hasFiles: boolean) => void,
+      refuse: () => void,
+    ): void;
+  };
   readonly volumeController: VolumeController;
 }
 

@@ -1,5 +1,7 @@
 /** Formats numbers and resource amounts with their units. */
 
+import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
+import { UNLIMITED_SIZE } from '../../../protocol/cluster/volume-usage.ts';
 import { formatMebibytes } from '../../../protocol/core/format.ts';
 import type { TaskStats } from '../../../protocol/tasks/exec-api.ts';
 
@@ -45,6 +47,13 @@ export function formatPart(name: string, part: number, whole: number): string {
   return name === 'mem' || name === 'disk'
     ? `${formatMebibytes(part)} of ${formatMebibytes(whole)}`
     : `${formatNumber(part)} of ${formatAmount(name, whole)}`;
+}
+
+/** `usedMiB` is absent until the agent has measured the volume. */
+export function formatVolumeUsage({ usedMiB, sizeMiB }: VolumeView): string {
+  if (sizeMiB === UNLIMITED_SIZE)
+    return usedMiB === undefined ? 'no limit' : `${formatMebibytes(usedMiB)} used, no limit`;
+  return usedMiB === undefined ? formatMebibytes(sizeMiB) : formatPart('disk', usedMiB, sizeMiB);
 }
 
 /**

@@ -9,11 +9,11 @@ import { html } from '../../ui/html.ts';
 import { useRequest } from '../api/use-request.ts';
 import { Command } from '../components/command.ts';
 import { Panel } from '../components/panel.ts';
-import { Prose } from '../components/prose.ts';
 import { Clock } from '../components/time.ts';
 import { buildHref } from '../navigation/route.ts';
 import { type Appearance, State } from '../services/states.ts';
 import { ListPage, type ListRow } from './list-page.ts';
+import { Prose } from './prose.ts';
 
 const certificateStates: Readonly<Record<CertificateView['state'], Appearance>> = {
   expired: ['fail', 'Expired'],

@@ -4,10 +4,10 @@ import { type Content, html } from '../../ui/html.ts';
 import type { RequestState } from '../api/use-request.ts';
 import { formatNumber } from '../components/format.ts';
 import { Panel } from '../components/panel.ts';
-import { Prose } from '../components/prose.ts';
 import { matchesSearch, SearchField } from '../components/search.ts';
 import { rowKeys, useKeys } from '../navigation/keys.ts';
 import { route } from '../navigation/route.ts';
+import { Prose } from './prose.ts';
 
 const ROWS_SHOWN = 200;
 

@@ -7,16 +7,14 @@ import {
   formatMove,
   formatVolumeName,
   isMoveActive,
-  UNLIMITED_SIZE,
 } from '../../../protocol/cluster/volume-usage.ts';
-import { formatMebibytes } from '../../../protocol/core/format.ts';
 import { limits } from '../../../protocol/core/limits.ts';
 import { replaceIds } from '../../../protocol/tasks/text/abbreviate.ts';
 import { html } from '../../ui/html.ts';
 import { sendRequest } from '../api/connection.ts';
 import { usePolling, useRequest } from '../api/use-request.ts';
 import { Command } from '../components/command.ts';
-import { formatPart } from '../components/format.ts';
+import { formatVolumeUsage } from '../components/format.ts';
 import { buildHref } from '../navigation/route.ts';
 import { type Appearance, State } from '../services/states.ts';
 import { ListPage, type ListRow, readAll } from './list-page.ts';
@@ -44,13 +42,6 @@ export function Volumes(): VNode {
     <p class="empty">There are no volumes yet. A volume is a directory on one host that outlives its tasks. List it under <code>volumes</code> in a service's file, or create one:</p>
     <div class="pad"><${Command} text="mesozoo volume create cache --size 1G" /></div>
   <//>`;
-}
-
-/** `usedMiB` is absent until the agent has measured the volume. */
-export function formatVolumeUsage({ usedMiB, sizeMiB }: VolumeView): string {
-  if (sizeMiB === UNLIMITED_SIZE)
-    return usedMiB === undefined ? 'no limit' : `${formatMebibytes(usedMiB)} used, no limit`;
-  return usedMiB === undefined ? formatMebibytes(sizeMiB) : formatPart('disk', usedMiB, sizeMiB);
 }
 
 function toRow(volume: VolumeView, problems: readonly Problem[]): ListRow {

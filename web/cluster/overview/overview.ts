@@ -11,9 +11,9 @@ import { type RequestState, usePolling, useRequest } from '../api/use-request.ts
 import { Command } from '../components/command.ts';
 import { formatNumber } from '../components/format.ts';
 import { Panel } from '../components/panel.ts';
-import { Prose } from '../components/prose.ts';
 import { StatusIcon } from '../components/status-icon.ts';
 import { Clock, Since } from '../components/time.ts';
+import { Prose } from '../lists/prose.ts';
 import { rowKeys, useKeys } from '../navigation/keys.ts';
 import { buildHref } from '../navigation/route.ts';
 import {

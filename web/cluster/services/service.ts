@@ -9,10 +9,9 @@ import type { ServiceStatus } from '../../../protocol/services/service-views.ts'
 import { html } from '../../ui/html.ts';
 import { useRequest } from '../api/use-request.ts';
 import { ChartLink } from '../components/chart-link.ts';
-import { formatNumber, formatPart, pluralize } from '../components/format.ts';
+import { formatNumber, formatPart, formatVolumeUsage, pluralize } from '../components/format.ts';
 import { Panel } from '../components/panel.ts';
 import { StatusIcon } from '../components/status-icon.ts';
-import { formatVolumeUsage } from '../lists/volumes.ts';
 import { buildHref } from '../navigation/route.ts';
 import { toSentence } from '../tasks/explanation.ts';
 import { mayManage, ServiceActions } from './actions.ts';
