@@ -24,12 +24,13 @@ test('secrets outlast a rotation, the one after a master has left, and a restore
     const variables = names.map((name) => `$${name}`).join(' ');
     return run(`mesozoo submit --cpus 0.1 --no-cwd ${options} ${secrets} -- 'echo ${variables}'`);
   };
-  await run(`${UP} --coords 1`);
+  await run(`${UP} --coords 1 --anonymous off`);
   await set('a');
+  const invitation = await run('mesozoo host invite --json --master --address 127.0.0.1');
+  const [, token] = /"token": "(.*?)"/.exec(invitation)!;
+  await second.run(`mesozoo join ${token} --name second --no-link`);
   await run('mesozoo rotate');
   await set('b');
-  const { token } = JSON.parse(await run('mesozoo host invite --json --master 2>/dev/null'));
-  await second.run(`mesozoo join ${token} --name second --no-link`);
   expect(await read(['a', 'b'], '--on second')).toContain('HIDDEN-a HIDDEN-b');
 
   const before = getData(first).loadSecrets().system;

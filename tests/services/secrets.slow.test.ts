@@ -96,7 +96,9 @@ test('no reply and no znode has a value or its plain digest, and changes are aud
 
   const entries: AuditEntry[] = users.do('local', 'user.audit').entries;
   expect(
-    entries.map(({ user, action, targets, denied }) => `${user} ${action} ${targets} ${!denied}`),
+    entries.flatMap(({ user, action, targets, denied }) =>
+      targets.map((target) => `${user} ${action} ${target} ${!denied}`),
+    ),
   ).toEqual(
     expect.arrayContaining([
       `oli secret.set ${name} owner=ada true`,

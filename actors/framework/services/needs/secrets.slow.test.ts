@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { Seal } from '#actors/shared/auth/seal.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
-import { type FakeProcess, ServiceCluster } from '../testing/service-cluster.ts';
+import { type FakeProcess, ServiceCluster, web } from '../testing/service-cluster.ts';
 
 const seal = new Seal('system:secret');
 const name = 'shop/password';
@@ -201,6 +201,18 @@ describe('a value that fails', () => {
       'v1 PASSWORD=wrong',
     ]);
   });
+});
+
+test("an application's schedule gets the current value, even if its service could not deploy it", () => {
+  const services = [{ ...web, ...named }];
+  const schedules = { nightly: { cron: '@yearly', service: 'web', command: 'migrate' } };
+  expect(world.cluster.ask('service.applyAll', { services, schedules }).error).toBeUndefined();
+  world.finish();
+  set('wrong');
+  expect(world.finish().state).toBe('rolledBack');
+  world.call('cron.run', { name: 'nightly' });
+  world.run(1_000);
+  expect(listRunning(world.started.slice(-1))).toEqual(['migrate PASSWORD=wrong']);
 });
 
 describe('a rollback', () => {
