@@ -15,31 +15,24 @@ test('the guide runs as written', async () => {
   await runGuide('secrets.md');
 }, 300_000);
 
-test('secrets outlast a rotation, the one after a master has left, and a restore, and are in no bundle', async () => {
-  const [first, second] = [await openShell(), await openShell()];
-  const { run } = first;
-  const set = (name: string) => run(`echo HIDDEN-${name} | mesozoo secret set ${name}`);
-  const read = (names: readonly string[], options = '') => {
-    const secrets = names.map((name) => `--secret ${name}=secret:${name}`).join(' ');
-    const variables = names.map((name) => `$${name}`).join(' ');
-    return run(`mesozoo submit --cpus 0.1 --no-cwd ${options} ${secrets} -- 'echo ${variables}'`);
-  };
-  await run(`${UP} --coords 1 --anonymous off`);
+/** Starts a cluster with the secret `a`. The value of each secret is `HIDDEN-` and its name. */
+async function startHost() {
+  const host = await openShell();
+  const set = (name: string) => host.run(`echo HIDDEN-${name} | mesozoo secret set ${name}`);
+  const read = (options = '') =>
+    host.run(
+      `mesozoo submit --cpus 0.1 --no-cwd ${options} --secret A=secret:a --secret B=secret:b -- 'echo $A $B'`,
+    );
+  await host.run(`${UP} --coords 1 --anonymous off`);
   await set('a');
-  const invitation = await run('mesozoo host invite --json --master --address 127.0.0.1');
-  const [, token] = /"token": "(.*?)"/.exec(invitation)!;
-  await second.run(`mesozoo join ${token} --name second --no-link`);
+  return { ...host, set, read };
+}
+
+test('secrets outlast a rotation and a restore, and are in no bundle', async () => {
+  const { run, set, read } = await startHost();
   await run('mesozoo rotate');
   await set('b');
-  expect(await read(['a', 'b'], '--on second')).toContain('HIDDEN-a HIDDEN-b');
-
-  const before = getData(first).loadSecrets().system;
-  await run('mesozoo leave second && mesozoo rotate --wait');
-  expect(getData(first).loadSecrets().system).not.toBe(before);
-  expect(await set('a')).toContain('has this value already');
-  await set('c');
-  await run('mesozoo debug bundle.tgz');
-  const bundle = await run('tar -xzOf bundle.tgz');
+  const bundle = await run('mesozoo debug bundle.tgz && tar -xzOf bundle.tgz');
   expect(bundle).toContain('"action":"secret.set"');
   expect(bundle).not.toContain('HIDDEN');
 
@@ -48,5 +41,21 @@ test('secrets outlast a rotation, the one after a master has left, and a restore
   await run('mesozoo down && mv .mesozoo broken');
   await run('mesozoo backup restore backup --passphrase-file passphrase --coords 1');
   await run(UP);
-  expect(await read(['a', 'b', 'c'])).toContain('HIDDEN-a HIDDEN-b HIDDEN-c');
+  expect(await read()).toContain('HIDDEN-a HIDDEN-b');
+}, 600_000);
+
+test('secrets reach a joined host, and outlast the rotation after its master has left', async () => {
+  const [first, second] = [await startHost(), await openShell()];
+  const { run, set, read } = first;
+  const invitation = await run('mesozoo host invite --json --master --address 127.0.0.1');
+  const [, token] = /"token": "(.*?)"/.exec(invitation)!;
+  await second.run(`mesozoo join ${token} --name second --no-link`);
+  await set('b');
+  expect(await read('--on second')).toContain('HIDDEN-a HIDDEN-b');
+
+  const before = getData(first).loadSecrets().system;
+  await run('mesozoo leave second && mesozoo rotate --wait');
+  expect(getData(first).loadSecrets().system).not.toBe(before);
+  expect(await read()).toContain('HIDDEN-a HIDDEN-b');
+  expect(await set('a')).toContain('has this value already');
 }, 600_000);
