@@ -120,10 +120,16 @@ export const decays = {
   'one-boot-a-year-ahead': (deps) => bootWithWrongClock(deps, YEAR_SECONDS),
   'one-boot-a-year-behind': (deps) => bootWithWrongClock(deps, -YEAR_SECONDS),
 
-  /** The hosts agree, as they do with a wrong time server. The repair is another restart. */
+  /** The servers agree, as they do with a wrong time server. The repair is another restart. */
   'all-boot-a-year-ahead': ({ cluster }) => ({
     problems: ['CLOCK_UNTRUSTED cluster'],
-    consequences: [SHOP_DEGRADED],
+    // A rented host keeps the right time, and so differs from the majority.
+    consequences: [
+      SHOP_DEGRADED,
+      ...cluster.lab.hosts
+        .filter((host) => host.isOn && !cluster.servers.includes(host))
+        .map(({ name }) => `CLOCK_SKEW host/${name}`),
+    ],
     inject: () => reboot(cluster, cluster.servers, YEAR_SECONDS),
     repair: () => reboot(cluster, cluster.servers, 0),
   }),
