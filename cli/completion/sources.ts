@@ -54,6 +54,7 @@ export const sources: Readonly<Record<string, Source>> = {
   'secret-name': completeSecrets,
   zone: () => toCandidates(['UTC', ...Intl.supportedValuesOf('timeZone')]),
   agent: completeAgents,
+  host: completeHosts,
   path: completeZnodes,
   actor: completeActors,
   coord: completeCoords,
@@ -121,6 +122,12 @@ async function completeConfigKeys({ connect }: SourceDeps): Promise<SourceResult
   const { call } = await connect();
   const { keys } = await call('config.list', {}, options);
   return toCandidates(keys.map(({ key }) => key));
+}
+
+async function completeHosts({ connect }: SourceDeps): Promise<SourceResult> {
+  const { call } = await connect();
+  const { hosts } = await call('host.list', {}, options);
+  return toCandidates(hosts.map(({ name }) => name));
 }
 
 async function completeSecrets({ connect }: SourceDeps): Promise<SourceResult> {

@@ -40,7 +40,7 @@ export function addIngress(service: Command, deps: CommandDeps): void {
     .option('--http-port <port>', 'instead of port 80', parseCount)
     .option('--https-port <port>', 'instead of port 443', parseCount)
     .option(
-      '--certificate <secret>',
+      '--certificate <secret-name>',
       'an own certificate with its key, instead of those so far; repeatable',
       (name: string, earlier: string[] = []) => [...earlier, name],
     )
