@@ -62,6 +62,7 @@ const COMPOSE_SUITES = [
   'tests/chaos/',
   'tests/operations/compose.',
   'tests/services/stack/images.',
+  'tests/hosts/lab/production/images.',
 ];
 /** These run hosts in network namespaces. */
 const HOST_SUITES = [
@@ -230,6 +231,18 @@ const table = {
     },
     explainMissing: () => explainMissingProgram('caddy'),
     download: ['Caddy from conda-forge', () => ensureCondaProgram('caddy')],
+  },
+  "the production tutorial's programs": {
+    suites: ['tests/hosts/lab/production/tutorial.'],
+    packages: {
+      gunicorn: '/usr/bin/gunicorn',
+      'python3-django': pythonModule('django'),
+      'python3-psycopg2': pythonModule('psycopg2'),
+      'postgresql-client': 'psql',
+      libxml2: library('libxml2'),
+      restic: '/usr/bin/restic',
+    },
+    unpacked: { 'postgresql-15': () => findPostgresDirectory() !== undefined },
   },
   'shifted clocks': {
     suites: ['tests/hosts/lab/time-lapse/'],

@@ -15,6 +15,7 @@ const LONG_FILES = [
   'tests/cluster/kills.',
   'tests/cluster/frameworks.',
   'tests/hosts/hosts.',
+  'tests/hosts/lab/production/tutorial.',
   'tests/operations/upgrade/drill.',
   'tests/services/stack/stop.',
   'tests/hosts/lab/trust.',
