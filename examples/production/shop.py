@@ -2,6 +2,7 @@
 
 libpq reads the database's address and password from PGHOST, PGPORT and PGPASSWORD.
 """
+import json
 import os
 import sys
 import time
@@ -9,7 +10,7 @@ import time
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
 from django.db import OperationalError, connection, models
-from django.http import HttpResponse, JsonResponse
+from django.http import HttpResponse
 from django.urls import path
 from django.views.decorators.http import require_POST
 
@@ -37,7 +38,8 @@ def show_release(request):
 
 
 def list_orders(request):
-    return JsonResponse(dict(Order.objects.values_list("id", "is_shipped")))
+    is_shipped = dict(Order.objects.values_list("id", "is_shipped"))
+    return HttpResponse(json.dumps(is_shipped) + "\n", content_type="application/json")
 
 
 @require_POST
