@@ -40,6 +40,11 @@ const constraint = z.strictObject({
  * attribute.
  */
 export const EVERYWHERE = '*';
+/**
+ * A pseudo-attribute with the host's name in the cluster. `hostname` also matches the name of the
+ * machine, which its agent reports itself.
+ */
+export const LISTED_HOST = '*host';
 
 /**
  * What a task needs of an agent without a written constraint: its directory, a container runtime, or

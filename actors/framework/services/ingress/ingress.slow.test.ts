@@ -5,6 +5,7 @@ import {
   INGRESS_SERVICE,
   type IngressReport,
   ROUTES_KEY,
+  SETTINGS_VARIABLE,
 } from '#protocol/services/ingress.ts';
 import { ServiceCluster, web } from '../testing/service-cluster.ts';
 
@@ -52,6 +53,14 @@ test.each([
   'a.example.org\nb.example.org',
 ])('%j is no domain', (domain) => {
   expect(() => new IngressCluster([]).apply({ domains: [domain] })).toThrow(/domains.*lower case/);
+});
+
+test('settings that were applied by hand, and are no JSON, count as none', () => {
+  const cluster = new IngressCluster();
+  const env = { [SETTINGS_VARIABLE]: '{' };
+  cluster.call('service.apply', { name: INGRESS_SERVICE, argv: [INGRESS_PROGRAM], env });
+  cluster.run(15_000);
+  expect(cluster.call('service.ingress').settings).toEqual({});
 });
 
 test('a domain needs a port that the proxy serves as HTTP', () => {

@@ -1,8 +1,10 @@
 /** Turns an operator's choices into the service of the ingress. Its versions are their only record. */
 
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { parseChecked, record } from '#protocol/core/checks.ts';
 import { OLDEST_CLUSTER_VERSION, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { LISTED_HOST } from '#protocol/resources/constraints.ts';
 import {
   CERTIFICATE_VARIABLE,
   DATA_VOLUME,
@@ -11,6 +13,7 @@ import {
   type IngressChange,
   type IngressSettings,
   ingressDefaults,
+  ingressSettings,
   ROUTES_FILE,
   ROUTES_KEY,
   SETTINGS_VARIABLE,
@@ -33,7 +36,8 @@ export function listIngressHosts(ingress: Service | undefined): readonly string[
 
 export function getIngressSettings(ingress: Service | undefined): IngressSettings {
   const text = ingress && getTargetVersion(ingress).request.env?.[SETTINGS_VARIABLE];
-  return text === undefined ? {} : JSON.parse(text);
+  // `local` can also apply this service from a file, with any text.
+  return ingressSettings.safeParse(parseChecked(text ?? '', record({}))).data ?? {};
 }
 
 /** Throws NO_HOST, BAD_REQUEST or NOT_FINALIZED. */
@@ -60,7 +64,10 @@ export function buildIngressSpec(deps: Deps, change: IngressChange): ServiceSpec
   return serviceSpec.parse({
     name: INGRESS_SERVICE,
     count: PER_AGENT,
-    constraints: [{ attribute: 'hostname', in: hosts, or: agents }],
+    // An instance gets the keys of own certificates, so no host may choose itself.
+    constraints: [
+      { attribute: LISTED_HOST, in: hosts, or: agents, because: 'it is no ingress host' },
+    ],
     argv: [INGRESS_PROGRAM],
     env: { [SETTINGS_VARIABLE]: JSON.stringify(settings) },
     namedSecrets: settings.certificates?.map((name, at) => ({

@@ -11,6 +11,7 @@ import {
   type Constraint,
   compileMatcher,
   EVERYWHERE,
+  LISTED_HOST,
   type PlacementConstraint,
 } from '#protocol/resources/constraints.ts';
 import {
@@ -116,7 +117,7 @@ export function countNear(
 }
 
 export function getAttribute(agent: OpenAgent, name: string): string | undefined {
-  if (name === 'hostname') return agent.hostname;
+  if (name === 'hostname' || name === LISTED_HOST) return agent.hostname;
   if (name === 'agentId') return agent.agentId;
   if (name === EVERYWHERE) return '';
   return Object.hasOwn(agent.attributes, name) ? agent.attributes[name] : undefined;
