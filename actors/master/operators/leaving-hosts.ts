@@ -99,7 +99,7 @@ export class LeavingHosts {
   private listVolumes(host: Member) {
     const { ledger, volumes } = this.deps;
     const all = ledger.reservations.allVolumes();
-    return all.filter((one) => hasAgent(host, one.agentId) && !volumes.isPerAgent(one));
+    return all.filter((one) => hasAgent(host, one.agentId) && volumes.isAtStake(one));
   }
 }
 

@@ -157,7 +157,13 @@ export class VolumeManager {
 
   /** Returns the volumes whose data would be lost with the agent. */
   listAtStake(agentId: AgentId): Volume[] {
-    return this.deps.ledger.reservations.volumesOn(agentId).filter((one) => !this.isPerAgent(one));
+    return this.deps.ledger.reservations.volumesOn(agentId).filter((one) => this.isAtStake(one));
+  }
+
+  /** A volume whose directory is missing is lost already, and so holds no host back. */
+  isAtStake(volume: Volume): boolean {
+    const isLost = this.deps.ledger.reservations.getLostVolume(volume.name)?.id === volume.id;
+    return !isLost && !this.isPerAgent(volume);
   }
 
   /** Whether the loss of the agent would take a volume that Mesos' operator API does not know. */

@@ -228,6 +228,14 @@ describe('loss', () => {
     accept();
   });
 
+  test('a missing directory keeps no agent from being marked as gone', () => {
+    loseDirectory();
+    expectWait('is missing on');
+    const { agentId } = listVolumes().find(({ state }) => state === 'lost')!;
+    world.call('cluster.gone', { agentId });
+    expect(getMessage()).toContain('mesozoo volume create');
+  });
+
   test('a missing directory of a volume that release 1.0 has created', () => {
     const node = world.cluster.coord.nodes.get(
       `${treePaths.reservations}/${listVolumes()[0]!.agentId}`,
