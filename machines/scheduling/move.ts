@@ -13,6 +13,7 @@ export const moveMachine = setup({
       | { type: 'COPIED' }
       | { type: 'SERVED' }
       | { type: 'SPARE_GIVEN_UP' }
+      | { type: 'MOVED_AGAIN' }
       | { type: 'TARGET_GONE' }
       | { type: 'FAILED' }
       | { type: 'CANCELLED' },
@@ -23,6 +24,9 @@ export const moveMachine = setup({
     /** Frees the disk that is reserved for the spare. */
     releaseSpare: () => undefined,
     deleteSpare: () => undefined,
+    /** Leaves the spare on its disk, until a later move has succeeded. */
+    keepSpare: () => undefined,
+    deleteKeptCopies: () => undefined,
   },
 }).createMachine({
   id: 'move',
@@ -50,8 +54,13 @@ export const moveMachine = setup({
     /** The target's copy counts. It may have newer data, so the move can no longer be cancelled. */
     starting: {
       on: {
-        SERVED: { target: 'succeeded', actions: ['releaseSpare', 'deleteSpare'] },
+        SERVED: {
+          target: 'succeeded',
+          actions: ['releaseSpare', 'deleteSpare', 'deleteKeptCopies'],
+        },
         SPARE_GIVEN_UP: { target: 'succeeded', actions: ['releaseSpare', 'deleteSpare'] },
+        // The new copy has never served, and may be the reason. The next move can fail on it too.
+        MOVED_AGAIN: { target: 'succeeded', actions: ['releaseSpare', 'keepSpare'] },
         TARGET_GONE: { target: 'failed', actions: ['swapCopies', 'releaseSpare'] },
         // The new directory has vanished, so the old one is left on its disk for a restore.
         FAILED: { target: 'failed', actions: 'releaseSpare' },

@@ -134,6 +134,27 @@ test('each restore and each recovery changes the positions of ends', async () =>
   expect(new Set(['', ...ids]).size).toBe(4);
 });
 
+test('a restore and a recovery mark the moves of volumes, whose spares may count by now', async () => {
+  const { image } = readNewestState(data, 'decided');
+  const path = `${treePaths.reservations}/agent-1`;
+  const root = image.tree.find('/')!.record();
+  image.tree.restore({ ...root, path: treePaths.reservations });
+  image.tree.restore({ ...root, path, data: Buffer.from('{"move":{"spareId":"a"}}') });
+  const secrets = data.loadSecrets();
+  data = createDirectory('source');
+  data.write('secrets.json', secrets);
+  await writeQuorum(data, image, [1]);
+  await save();
+  const restored = createDirectory('restored');
+  await restoreBackup(restored, readBackup(at('file')), secrets, 1);
+  await recoverQuorum(data, async () => true);
+  for (const directory of [data, restored]) {
+    const node = readNewestState(directory, 'decided').image.tree.find(path)!;
+    const { move } = JSON.parse(Buffer.from(node.data).toString());
+    expect(move).toEqual({ isRestored: true, spareId: 'a' });
+  }
+});
+
 test('a recovery asks first, and fences the old disks', async () => {
   rmSync(data.resolve('coord-1'), { recursive: true });
   writeFileSync(data.resolve('coord-2/state/identity'), 'damaged');

@@ -128,3 +128,17 @@ export function invalidateEndPositions({ tree, zxid }: StateImage): void {
     .replace(/(?<="restoreId":")\w*/, randomBytes(5).toString('hex'));
   tree.setData(node, Buffer.from(data), zxid, node.mtimeMs);
 }
+
+/**
+ * A move of a volume may have gone on after this state, and deleted its source. If the restored master
+ * then gave the move up, it would delete the target's copy too. The mark keeps it from that.
+ */
+export function markMovesAsRestored({ tree, zxid }: StateImage): void {
+  const parent = tree.find(treePaths.reservations);
+  for (const name of parent?.names(undefined, tree.size) ?? []) {
+    const node = tree.find(`${treePaths.reservations}/${name}`)!;
+    const record = Buffer.from(node.data).toString();
+    const marked = record.replaceAll('"spareId":', '"isRestored":true,"spareId":');
+    if (marked !== record) tree.setData(node, Buffer.from(marked), zxid, node.mtimeMs);
+  }
+}

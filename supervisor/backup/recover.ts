@@ -13,6 +13,7 @@ import { readNewestState } from './coord-files.ts';
 import {
   assertSecretsMatch,
   invalidateEndPositions,
+  markMovesAsRestored,
   replaceData,
   whileStopped,
   writeQuorum,
@@ -66,6 +67,7 @@ export async function recoverQuorum(
     };
     const next = startNewHistory(image, Date.now());
     invalidateEndPositions(next);
+    markMovesAsRestored(next);
     const { enrollment, removedHosts } = removeOtherServers(next, readEnrollment(data));
     const oldCoords = image.configuration.members.map(({ id }) => id);
     const plan = {

@@ -23,6 +23,7 @@ import {
   assertEmpty,
   assertSecretsMatch,
   invalidateEndPositions,
+  markMovesAsRestored,
   replaceData,
   whileStopped,
   writeQuorum,
@@ -103,6 +104,7 @@ export function restoreBackup(
     if (registry !== undefined) image.tree.remove(registry, image.zxid);
     unbindDirectories(image);
     invalidateEndPositions(image);
+    markMovesAsRestored(image);
     await replaceData(data, async (staging) => {
       // A rotation that was under way ends with the registry.
       staging.write('secrets.json', retireSecret(secrets));

@@ -68,7 +68,7 @@ export function startMove(
   // An earlier move may still wait for its instances, perhaps because they cannot run there.
   for (const one of group) {
     const earlier = moves.get(one.move?.id);
-    if (earlier !== undefined) moves.send(earlier, 'SPARE_GIVEN_UP');
+    if (earlier !== undefined) moves.send(earlier, 'MOVED_AGAIN');
   }
   offers.rescindOfAgent(toAgentId);
   moves.start(group, toAgentId, ledger.get(toAgentId)!.agent!.hostname);
@@ -135,7 +135,7 @@ function requireRoom(deps: MoveRequestDeps, group: readonly Volume[], toAgentId:
   const count = group.length + incoming.length;
   const refusal = volumes.findRefusal(toAgentId, users.getHolder(group[0]!.owner), count);
   if (refusal !== undefined) throw refusal;
-  // A volume that returns takes the place of its old copy.
+  // A volume that returns takes over the reservation of its old copy.
   const neededMiB = group
     .filter(({ move }) => move?.state !== 'starting' || move.fromAgentId !== toAgentId)
     .reduce((sum, { sizeMiB }) => sum + sizeMiB, 0);

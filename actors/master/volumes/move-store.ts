@@ -20,7 +20,13 @@ import type { MoveRecord, Volume } from '../scheduling/ledger/reservations.ts';
 import type { VolumeManager } from './volume-manager.ts';
 
 export type MoveEvent = EventFromLogic<typeof moveMachine>['type'];
-const moveActions = ['swapCopies', 'releaseSpare', 'deleteSpare'] as const;
+const moveActions = [
+  'swapCopies',
+  'releaseSpare',
+  'deleteSpare',
+  'keepSpare',
+  'deleteKeptCopies',
+] as const;
 type MoveAction = (typeof moveActions)[number];
 
 const moveChart = new SharedChart<MoveState, object, undefined, MoveEvent, MoveAction>(
@@ -124,7 +130,10 @@ export class MoveStore {
     const common = { id, fromAgentId, toAgentId, spareHostname, sinceMs: clock.wallMs() };
     for (const volume of volumes) {
       const spareId = this.deps.volumes.generateId(volume.name);
-      reservations.updateVolume(volume, { move: { ...common, state: 'preparing', spareId } });
+      const keptCopies = reservations.getNamedVolume(volume.name)!.move?.keptCopies;
+      reservations.updateVolume(volume, {
+        move: { ...common, state: 'preparing', spareId, keptCopies },
+      });
       ledger.rearrange(toAgentId, () => reservations.reserveSpare(toAgentId, volume, 1));
     }
     reservations.commitTogether(fromAgentId, toAgentId);
@@ -163,7 +172,7 @@ export class MoveStore {
   getView({ move: record }: Volume): VolumeMoveView | undefined {
     if (record === undefined) return undefined;
     const { clock } = this.deps;
-    const { spareId: _id, spareHostname: _hostname, ...view } = record;
+    const { spareId, spareHostname, keptCopies, isRestored, ...view } = record;
     const move = this.get(record.id);
     if (move === undefined) return clock.wallMs() - view.sinceMs < END_SHOWN_MS ? view : undefined;
     const { copiedBytes, totalBytes, waitsFor: message, progressedAtMs } = move;
@@ -181,21 +190,39 @@ export class MoveStore {
   }
 
   private runAction(action: MoveAction, volume: MovingVolume): void {
-    const { ledger, volumes } = this.deps;
+    const { ledger, volumes, log } = this.deps;
+    const { reservations } = ledger;
     const { agentId, id, move } = volume;
     const spareAgentId = agentId === move.fromAgentId ? move.toAgentId : move.fromAgentId;
-    if (action === 'deleteSpare') volumes.removeDirectory(spareAgentId, move.spareId);
-    else if (action === 'releaseSpare')
-      ledger.rearrange(spareAgentId, () =>
-        ledger.reservations.reserveSpare(spareAgentId, volume, -1),
-      );
-    else
-      ledger.reservations.replaceVolume(volume, {
-        ...volume,
-        id: move.spareId,
-        agentId: spareAgentId,
-        hostname: move.spareHostname,
-        move: { ...move, spareId: id, spareHostname: volume.hostname },
-      });
+    const spare = { agentId: spareAgentId, id: move.spareId };
+    const setKeptCopies = (keptCopies: MoveRecord['keptCopies']) =>
+      reservations.updateVolume(volume, { move: { ...move, keptCopies } });
+    switch (action) {
+      case 'swapCopies':
+        reservations.replaceVolume(volume, {
+          ...volume,
+          ...spare,
+          hostname: move.spareHostname,
+          move: { ...move, spareId: id, spareHostname: volume.hostname },
+        });
+        break;
+      case 'releaseSpare':
+        ledger.rearrange(spareAgentId, () => reservations.reserveSpare(spareAgentId, volume, -1));
+        break;
+      case 'deleteSpare':
+        // The move may have succeeded after its record was saved. What we take for the spare is then
+        // the only copy, so we leave it to a person.
+        if (move.isRestored) log.warn('the spare copy of a restored move is kept', spare);
+        else volumes.removeDirectory(spareAgentId, move.spareId);
+        break;
+      case 'keepSpare':
+        setKeptCopies([...(move.keptCopies ?? []), spare]);
+        break;
+      case 'deleteKeptCopies':
+        // An agent that is gone would never confirm the removal.
+        for (const copy of move.keptCopies ?? [])
+          if (ledger.get(copy.agentId)) volumes.removeDirectory(copy.agentId, copy.id);
+        setKeptCopies(undefined);
+    }
   }
 }

@@ -202,9 +202,19 @@ test('a volume on which the instance cannot start can move back', () => {
   target.onLaunch = () => undefined;
   move();
   runUntil('starting');
+  const { copyProgress } = source;
+  source.copyProgress = () => ({ copiedBytes: 0, isDone: true, error: 'unreadable' });
+  move(NAME, source);
+  runUntil('refused');
+  world.run(2_000);
+  expect(source.removedVolumes, 'the only copy that has served').not.toContain(oldId);
+
+  source.copyProgress = copyProgress;
   move(NAME, source);
   runUntil('succeeded');
+  world.run(2_000);
   expect(listPlaces()).toEqual([source.agentId]);
+  expect(source.removedVolumes).toContain(oldId);
   expect(source.removedVolumes).not.toContain(getVolume().id);
 });
 

@@ -38,6 +38,10 @@ const moveRecord = z.object({
   /** The id and host of the copy that does not count. It is on the other one of the two agents. */
   spareId: z.string(),
   spareHostname: z.string(),
+  /** The old copies of earlier moves whose new ones never served. The next success deletes them. */
+  keptCopies: z.array(z.object({ agentId: z.custom<AgentId>(), id: z.string() })).optional(),
+  /** The record is from a backup or a lagging coord (supervisor/backup/new-quorum.ts). */
+  isRestored: z.boolean().optional(),
   /** Why the move has ended without success. */
   message: z.string().optional(),
 });
