@@ -87,7 +87,8 @@ export function isSameDefinition(a: Definition, b: Definition): boolean {
 export function isSameCode(a: Definition, b: Definition): boolean {
   const restarted = { ...a, restartedBy: b.restartedBy };
   return (
-    isSameDefinition(restarted, b) || isSameDefinition(withoutSecrets(restarted), withoutSecrets(b))
+    isSameDefinition(restarted, b) ||
+    isSameDefinition(withoutSecrets(restarted, b), withoutSecrets(b, restarted))
   );
 }
 

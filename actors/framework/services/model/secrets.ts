@@ -29,18 +29,30 @@ export function isSecretFile({ path }: { readonly path: string }): boolean {
   return path.startsWith(`${SECRET_FILES_DIRECTORY}/`);
 }
 
-/** Returns what a rollback restores. The result is only fit for a comparison. */
-export function withoutSecrets(definition: Definition): Definition {
+/** Whether the file is in `secrets/`, or one of the definitions has a named secret at its path. */
+export function isSecretIn(definitions: readonly Definition[], file: { readonly path: string }) {
+  const named = definitions.flatMap(({ request }) => request.namedSecrets ?? []);
+  return isSecretFile(file) || named.some((one) => one.file === file.path);
+}
+
+/** Returns what a rollback restores. The result is only fit for a comparison with that of `other`. */
+export function withoutSecrets(definition: Definition, other: Definition): Definition {
   const { request, pins, digests, payload } = definition;
   const { secrets, ...others } = digests;
-  // One digest covers all files, so if some are secrets, we compare the hashes of the others.
-  const files = payload?.files.some(isSecretFile) && {
-    files: JSON.stringify(payload.files.filter((file) => !isSecretFile(file))),
-  };
+  const both = [definition, other];
+  const hasSecretFiles = both.some((one) =>
+    one.payload?.files.some((file) => isSecretIn(both, file)),
+  );
+  // One digest covers all files, so if some are secrets, we compare the hashes of the others. A
+  // definition that is not encrypted yet has no hashes, and keeps its digest.
+  const files = hasSecretFiles &&
+    (payload || !digests.files) && {
+      files: JSON.stringify(payload?.files.filter((file) => !isSecretIn(both, file)) ?? []),
+    };
   return {
     ...definition,
-    request: { ...request, namedSecrets: request.namedSecrets?.filter(({ file }) => file) },
+    request: { ...request, namedSecrets: undefined },
     pins: pins.filter((pin) => !isSecret(pin)),
-    digests: { ...others, ...files },
+    digests: { ...others, ...(files || {}) },
   };
 }

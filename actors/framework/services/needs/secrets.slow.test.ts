@@ -260,6 +260,34 @@ describe('a rollback', () => {
     expect(listRunning()).toEqual([expected]);
   });
 
+  const fileByValue = { count: 1, files: [{ path: 'secrets/pw', data: 'value' }] };
+  const fileByName = { count: 1, namedSecrets: [{ name, file: 'secrets/pw' }] };
+  const fileByOtherName = { count: 1, namedSecrets: [{ name: 'other', file: 'secrets/pw' }] };
+  describe.each<[string, Partial<ServiceInput>, Partial<ServiceInput>, string]>([
+    ['a value to a name', fileByValue, fileByName, 'one'],
+    ['a name to a value', fileByName, fileByValue, 'value'],
+    ['one name to another', fileByName, fileByOtherName, 'two'],
+  ])('after a secret file has changed from %s', (_, earlier, today, value) => {
+    beforeEach(() => {
+      world.call('secret.set', { name: 'other', value: 'two' });
+      world.deploy(earlier);
+    });
+
+    test('keeps the new one', () => {
+      world.deploy({ ...today, command: 'v2' });
+      rollBack();
+      expect(listRunning()).toEqual([`v1 secrets/pw=${value}`]);
+      expect(world.apply(today).changed).toBe(false);
+    });
+
+    test('skips the version that differs only in that', () => {
+      world.deploy({ ...earlier, command: 'v2' });
+      world.deploy({ ...today, command: 'v2' });
+      rollBack();
+      expect(listRunning()).toEqual([`v1 secrets/pw=${value}`]);
+    });
+  });
+
   test('is refused if it would only promote the canary of a secret', () => {
     world.deploy({ ...named, update: { canary: 1 } });
     set('two');

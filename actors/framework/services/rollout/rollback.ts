@@ -8,7 +8,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { listSecretVariables } from '#protocol/tasks/spec/named-secrets.ts';
 import { digestPrivateValue } from '../model/definitions.ts';
 import type { Definition } from '../model/records.ts';
-import { isSecretFile } from '../model/secrets.ts';
+import { isSecretIn } from '../model/secrets.ts';
 import type { Deps } from '../store/deps.ts';
 
 type Variables = Readonly<Record<string, string>>;
@@ -27,17 +27,20 @@ export function keepSecrets(
 ): void {
   const wanted = listVariables(earlier);
   const replaced = listVariables(today).filter((name) => wanted.includes(name));
-  const namedSecrets = (earlier.request.namedSecrets ?? []).flatMap((one) => {
-    if (!replaced.includes(one.env ?? '')) return one;
-    return today.request.namedSecrets?.find(({ env }) => env === one.env) ?? [];
-  });
-  for (const one of today.request.namedSecrets ?? [])
-    if (earlier.payload?.secrets?.includes(one.env ?? '')) namedSecrets.push(one);
+  const [earlierPaths, todayPaths] = [listPaths(earlier), listPaths(today)];
+  const paths = earlierPaths.filter(
+    (path) => todayPaths.includes(path) && isSecretIn([earlier, today], { path }),
+  );
+  const namedSecrets = merge(
+    earlier.request.namedSecrets,
+    today.request.namedSecrets,
+    ({ env, file }) => (file === undefined ? replaced.includes(env!) : paths.includes(file)),
+  );
   const values = {
     ...readValues(deps, earlier, (name) => !replaced.includes(name)),
     ...readValues(deps, today, (name) => replaced.includes(name)),
   };
-  const { payload, digests } = keepFiles(deps, earlier, today);
+  const { payload, digests } = keepFiles(deps, earlier, today, paths);
   const { secrets: _, ...otherDigests } = digests;
   const finish = (secretsId?: string) =>
     next({
@@ -63,6 +66,23 @@ function listVariables({ request, payload }: Definition): string[] {
   return [...(payload?.secrets ?? []), ...listSecretVariables(request)];
 }
 
+function listPaths({ request, payload }: Definition): string[] {
+  const named = (request.namedSecrets ?? []).flatMap(({ file }) => file ?? []);
+  return [...named, ...(payload?.files ?? []).map(({ path }) => path)];
+}
+
+/** Takes the replaced items from `today`, and the others from `earlier`. */
+function merge<Item>(
+  earlier: readonly Item[] | undefined,
+  today: readonly Item[] | undefined,
+  isReplaced: (item: Item) => boolean,
+): Item[] {
+  return [
+    ...(earlier ?? []).filter((one) => !isReplaced(one)),
+    ...(today ?? []).filter(isReplaced),
+  ];
+}
+
 /** Returns the selected secrets among those that were passed by value. Throws UNAVAILABLE. */
 function readValues(
   { secrets }: Deps,
@@ -79,29 +99,29 @@ function readValues(
   );
 }
 
-/** Replaces the content of the files in `secrets/` that both versions have. */
+/** Takes the files at `paths` from `today`. One that is a named secret there leaves the payload. */
 function keepFiles(
   { seal, ports }: Deps,
   earlier: Definition,
   today: Definition,
+  paths: readonly string[],
 ): Pick<Definition, 'payload' | 'digests'> {
-  const { payload, digests } = earlier;
-  if (payload === undefined || !today.payload?.files.some(isSecretFile)) return earlier;
-  const replace = <File extends { path: string }>(own: readonly File[], newer: readonly File[]) =>
-    own.map((file) => (isSecretFile(file) && newer.find(({ path }) => path === file.path)) || file);
-  const files = replace(payload.files, today.payload.files);
-  const text = JSON.stringify(files);
-  if (text === JSON.stringify(payload.files)) return earlier;
-  const content = seal.unseal(payload.sealed!)!;
-  const merged = replace(content.files, seal.unseal(today.payload.sealed!)!.files);
-  const sealed = seal.seal({ ...content, files: merged }, ports.random);
+  const isReplaced = ({ path }: { readonly path: string }) => paths.includes(path);
+  const files = merge(earlier.payload?.files, today.payload?.files, isReplaced);
+  const toText = (list: readonly object[] = []) =>
+    `${list.map((one) => JSON.stringify(one)).sort()}`;
+  if (toText(files) === toText(earlier.payload?.files)) return earlier;
+  const [own, newer] = [earlier, today].map(({ payload }) =>
+    payload?.sealed === undefined ? undefined : seal.unseal(payload.sealed)!,
+  );
+  const content = { variables: {}, ...own, files: merge(own?.files, newer?.files, isReplaced) };
+  const sealed = seal.seal(content, ports.random);
+  const { files: _, ...digests } = earlier.digests;
   // The digest of a file's version covers the files as they were written, which we do not have.
-  const isAsToday = text === JSON.stringify(today.payload.files);
+  const isAsToday = toText(files) === toText(today.payload?.files);
+  const digest = isAsToday ? today.digests.files! : digestPrivateValue(files, seal);
   return {
-    payload: { ...payload, files, sealed },
-    digests: {
-      ...digests,
-      files: isAsToday ? today.digests.files! : digestPrivateValue(files, seal),
-    },
+    payload: { variables: [], ...earlier.payload, files, sealed },
+    digests: files.length === 0 ? digests : { ...digests, files: digest },
   };
 }
