@@ -8,6 +8,7 @@ import { ONE_OFF_LABEL } from '#protocol/tasks/service-tasks.ts';
 import { requireOwner } from '../admission/checks.ts';
 import type { ScheduledServices, TaskTemplate } from '../model/contract.ts';
 import { getDeployment, listLiveVersions, type Service } from '../model/records.ts';
+import { explainCommandMove } from '../needs/volume-moves.ts';
 import { provideCommandVolumes } from '../placement/shared-volumes.ts';
 import { findWait } from '../placement/waits.ts';
 import { buildCommand, type Command } from '../rollout/preparation.ts';
@@ -44,6 +45,7 @@ export function createScheduledServices(deps: Deps): ScheduledServices {
       if (!service.chart.isActive) return 'stopped';
       // A new leader would refuse the run for lack of an agent that is about to register.
       if (!serviceHost.isSettled()) return 'pending';
+      if (explainCommandMove(deps, service) !== undefined) return 'pending';
       const isFirst = service.stableVersion === undefined && getDeployment(service).chart.isActive;
       return isFirst ? 'pending' : 'available';
     },
@@ -70,7 +72,9 @@ function buildOneOff(deps: Deps, service: Service, written: Command): TaskTempla
   // The command may be meant to repair a dependency, or to restore a lost volume.
   const obstacle = version.isUnresolved
     ? 'its image has not been fetched: wait for its deployment, or apply it again'
-    : (findWait(deps, task, ['network', 'link'])?.explain() ?? provideCommandVolumes(deps, task));
+    : (explainCommandMove(deps, service) ??
+      findWait(deps, task, ['network', 'link'])?.explain() ??
+      provideCommandVolumes(deps, task));
   if (obstacle !== undefined)
     throw new MesozooError('BAD_REQUEST', `no task of ${service.name} can start: ${obstacle}`);
   // If the service's texts may have placeholders, we escape the command, so that it stays literal.

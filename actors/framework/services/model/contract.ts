@@ -73,6 +73,11 @@ export interface InstanceTasks {
   get(taskId: string): InstanceTask | undefined;
   /** Idempotent. The grace period defaults to that of the task. */
   kill(taskId: string, graceSeconds?: number): void;
+  /** Ends the service's runs that have no agent yet, with `message`. Examines every task. */
+  killQueuedOneOffs(
+    service: { readonly name: string; readonly owner: string },
+    message: string,
+  ): void;
   /** Returns why a queued task waits. */
   explain(taskId: string): string | undefined;
   /** Returns why a quota would keep such a task waiting, if one would. */
@@ -103,7 +108,7 @@ export interface DeclaredSchedules {
 
 /** What the cron scheduler needs from the services. */
 export interface ScheduledServices {
-  /** `pending` lasts while the service has its first deployment, or the leader is new. */
+  /** `pending` lasts while the service has its first deployment or a moving volume, or the leader is new. */
   getAvailability(name: string, owner: string): 'available' | 'pending' | 'stopped' | 'removed';
   /** Returns the task of one run. Throws NO_SERVICE, NO_VERSION, NO_CONFIG_KEY or BAD_REQUEST. */
   buildRun(

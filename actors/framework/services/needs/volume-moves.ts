@@ -1,13 +1,14 @@
 /** Finds the moves of volumes that keep a service's instances from running (decision 166). */
 
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
-import { stopsInstances } from '#protocol/cluster/volume-usage.ts';
+import { isMoveActive, stopsInstances } from '#protocol/cluster/volume-usage.ts';
 import {
   type Definition,
   getTargetVersion,
   getVersion,
   type Instance,
   listInstances,
+  listLiveVersions,
   type Service,
   type StopReason,
 } from '../model/records.ts';
@@ -49,6 +50,30 @@ export function listStoppedByMove(deps: Deps, service: Service): [Instance, Stop
     const message = volume && explainMove(volume);
     return message === undefined ? [] : [[instance, { cause: 'move', message }]];
   });
+}
+
+/** Returns a reason if the service's one-off commands must not be submitted until a move has ended. */
+export function explainCommandMove(deps: Deps, service: Service): string | undefined {
+  if (!deps.serviceHost.volumes.hasMoves()) return undefined;
+  const definition = listLiveVersions(service)[0]!;
+  const own = listInstanceVolumes(deps, definition, service.owner, 0);
+  const moving = [
+    ...own.filter(({ scope }) => scope !== 'instance'),
+    ...listNetworkVolumes(deps, definition),
+  ].find(({ existing }) => isMoveActive(existing?.move));
+  return moving && `the volume ${moving.name} is moving: try again when the move has ended`;
+}
+
+/**
+ * A one-off task that was queued before the move names the agent that its application now leaves, and
+ * would wait for ever. The move cannot wait for it, because no new task gets a moving volume.
+ */
+export function endQueuedCommands(deps: Deps, service: Service): void {
+  if (!deps.serviceHost.volumes.hasMoves()) return;
+  const moving = listNetworkVolumes(deps, listLiveVersions(service)[0]!).find(explainMove);
+  if (moving === undefined) return;
+  const message = `it had not started, and ${explainMove(moving)}: run it again after the move`;
+  deps.tasks.killQueuedOneOffs(service, message);
 }
 
 /** Returns a reason if no task may start beside the volume, because it is moving. */

@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { FakeAgent } from '#actors/master/testing/fake-agent.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
-import { mounts, Shop, volumes as shopVolumes } from '../testing/shop.ts';
+import { define, mounts, Shop, volumes as shopVolumes } from '../testing/shop.ts';
 
 const NAME = 'web-data-0';
 const stateful = { count: 1, volumes: [{ name: 'data', sizeMiB: 600 }] };
@@ -261,6 +261,57 @@ describe('an application with networks', () => {
     shop.call('volume.cancelMove', { name: 'shop-db-data-0' });
     shop.run(10_000);
     shop.expectOn('a1');
+  });
+
+  describe('and one-off commands', () => {
+    const volume = 'shop-files';
+    const name = 'shop-backup';
+    const shared = { volumes: [{ name: 'files', sizeMiB: 10, scope: 'application' }] };
+    const schedules = { [name]: { cron: '*/2 * * * *', service: 'shop-db', command: 'backup' } };
+    const listAgentsOf = (command: string) =>
+      world.started.filter((one) => one.command === command).map(({ agent }) => agent.agentId);
+
+    function apply(fields: object = {}): void {
+      const services = [define('db', shared)];
+      const request = { services, schedules: { [name]: { ...schedules[name], ...fields } } };
+      expect(world.cluster.ask('service.applyAll', request).error).toBeUndefined();
+    }
+
+    beforeEach(() => {
+      world = new Shop([8, 4]);
+      [source, target] = world.agents as [FakeAgent, FakeAgent];
+      apply();
+      world.run(10_000);
+    });
+
+    test('a due run starts after the move, and a manual one is refused', () => {
+      const finish = holdCopy();
+      move(volume);
+      for (const state of ['preparing', 'copying', 'starting']) {
+        runUntil(state, volume);
+        expect(() => world.call('cron.run', { name })).toThrow('is moving');
+        const run = { name: 'shop-db', argv: ['true'] };
+        expect(() => world.call('service.run', run)).toThrow('is moving');
+        if (state !== 'copying') continue;
+        world.run(190_000);
+        finish();
+      }
+      runUntil('succeeded', volume);
+      world.run(2_000);
+      expect([listAgentsOf('backup'), listProblems()]).toEqual([['a2'], []]);
+    });
+
+    test('a run that was queued before the move ends with the reason', () => {
+      apply({ resources: { cpus: 7.5 } });
+      const { taskId } = world.call('cron.run', { name }).tasks[0]!;
+      world.run(1_000);
+      move(volume);
+      runUntil('succeeded', volume);
+      expect(world.call('task.get', { taskId })).toMatchObject({
+        state: 'TASK_KILLED',
+        message: expect.stringContaining(`the volume ${volume} moves to a2`),
+      });
+    });
   });
 
   test('stays with a path of its host', () => {

@@ -46,7 +46,7 @@ import {
   listStoppingDependents,
 } from '../needs/dependencies.ts';
 import { findLinkedVersion, hasStaleLinks } from '../needs/links.ts';
-import { listStoppedByMove } from '../needs/volume-moves.ts';
+import { endQueuedCommands, listStoppedByMove } from '../needs/volume-moves.ts';
 import { listLeavingInstances, updateBinding } from '../placement/application-agent.ts';
 import { observeImages } from '../placement/images.ts';
 import { assignAgentIndexes } from '../placement/per-agent.ts';
@@ -92,6 +92,7 @@ export class Reconciler {
       store.retireInstance(instance, explainRetirement(this.deps, service, instance));
     for (const [instance, reason] of listStoppedByMove(this.deps, service))
       store.retireInstance(instance, reason);
+    endQueuedCommands(this.deps, service);
     const isPreparationTimed = advancePreparation(this.deps, service);
     service.volatile.stopsAfter = listStoppingDependents(this.deps, service);
     confirmEnds(this.deps, service);

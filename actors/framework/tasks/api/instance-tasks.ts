@@ -7,6 +7,7 @@ import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import type { ResourceRequest } from '#protocol/resources/resources.ts';
+import { findServiceName, ONE_OFF_LABEL } from '#protocol/tasks/service-tasks.ts';
 import type { InstanceTasks, SecretUser } from '../../services/model/contract.ts';
 import { listScheduledTasks } from '../cron/store.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
@@ -55,6 +56,15 @@ export function createInstanceTasks(
       };
     },
     kill: (taskId, graceSeconds) => lifecycle.kill(find(taskId)!, graceSeconds),
+    killQueuedOneOffs({ name, owner }, message) {
+      const atMs = deps.ports.clock.wallMs();
+      for (const task of taskStore.all()) {
+        const { chart, request } = task;
+        if (chart.state !== 'TASK_QUEUED' || !request.labels?.[ONE_OFF_LABEL]) continue;
+        if (task.owner === owner && findServiceName(request) === name)
+          lifecycle.send(task, 'KILL_REQUESTED', { atMs, reason: 'REASON_TASK_KILLED', message });
+      }
+    },
     explain: (requestId) => deps.launches.explainRequest(requestId, true)?.summary,
     explainQuota(request, owner) {
       const found = deps.launches.dryRun(toResourceRequest({ request, owner }));

@@ -75,7 +75,7 @@ export function assessSchedule(
   if (failure === undefined) {
     const cause = live
       ? `task ${live.order} is still ${live.chart.isActive ? 'running' : 'waiting'}`
-      : 'its runs were skipped';
+      : 'its runs were skipped or postponed';
     const message = `${subject} is overdue, because ${cause}`;
     return [{ code: 'SCHEDULE_OVERDUE', ...about, message, remedy }];
   }

@@ -305,10 +305,10 @@ export class CronScheduler {
       this.store.update(schedule, { nextAtMs, lastSkipped: { dueAtMs, reason } });
     };
     const blocking = this.findBlockingTask(schedule);
-    const lack = service ? `leading master, or no good version of ${service},` : 'leading master';
+    const orService = service ? `, or ${service} had no good version or a moving volume,` : '';
     if (isStopped) skip(`the service ${service} was stopped`);
     else if (missed === 'skip' && nowMs - dueAtMs > LATE_MS)
-      skip(`there was no ${lack} at that time`, nowMs - LATE_MS);
+      skip(`there was no leading master${orService} at that time`, nowMs - LATE_MS);
     else if (blocking !== undefined)
       skip(`the previous run, ${blocking.id}, was still ${blocking.chart.state}`);
     else {
