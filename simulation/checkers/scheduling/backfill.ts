@@ -2,7 +2,8 @@
  * Checks the promises of backfill (decision 63) against the processes that really run:
  *
  * - the task with the oldest reservation starts no later than it was ever planned;
- * - a task waits while it fits only if `explain` names a reservation that it would delay.
+ * - a task waits while it fits only if `explain` names a reservation that it would delay, or a
+ *   host that its owner's tasks avoid.
  *
  * The first promise assumes equal priorities and no guarantees. Later reservations have none,
  * because an earlier one may move to their agents.
@@ -101,11 +102,14 @@ export class BackfillChecker {
   }
 
   checkExplanation(state: BackfillState, task: TaskShape, reply: ExplainReply): void {
-    const isExplained = ({ hostname }: AgentState) =>
-      reply.agents?.find((one) => one.hostname === hostname)?.lacks[0]?.startsWith('held for');
-    const usable = listRoomy(state, task).filter(
-      (agent) => !(isExplained(agent) && wouldDelay(state, task, agent)),
-    );
+    const isExplained = (agent: AgentState) => {
+      const lack =
+        reply.agents?.find(({ hostname }) => hostname === agent.hostname)?.lacks[0] ?? '';
+      // Tasks that reach their time limits in a row make their host suspect (decision 157).
+      if (lack.endsWith('have failed there in a row')) return true;
+      return lack.startsWith('held for') && wouldDelay(state, task, agent);
+    };
+    const usable = listRoomy(state, task).filter((agent) => !isExplained(agent));
     const count = usable.length < task.ranks ? 0 : (this.unexplained.get(task.taskId) ?? 0) + 1;
     this.unexplained.set(task.taskId, count);
     if (count === SAMPLES_MIN)
