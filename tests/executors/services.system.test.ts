@@ -78,7 +78,7 @@ it('a full volume is named, grows, and is not replaced by an empty one without c
   await eventually(() => getStatus('db')).toMatchObject({
     instances: [{ state: 'pending', message: expect.stringContaining('volume accept') }],
   });
-  await expect(send('volume.accept', { name: 'db-data-0' })).rejects.toThrow('is empty');
+  expect(JSON.stringify(await send('volume.accept', { name: 'db-data-0' }))).toContain('is empty');
   await send('volume.accept', { name: 'db-data-0', empty: true });
   await eventually(() => getStatus('db')).toMatchObject({ ready: 1 });
   await remove('db');
