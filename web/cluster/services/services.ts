@@ -13,7 +13,6 @@ import { matchesSearch, SearchField } from '../components/search.ts';
 import { type VirtualRow, VirtualTable } from '../components/virtual-table.ts';
 import { rowKeys, useKeys } from '../navigation/keys.ts';
 import { buildHref, route } from '../navigation/route.ts';
-import { Domains } from './domains.ts';
 import { Service } from './service.ts';
 import { deploymentStates, State, serviceStates } from './states.ts';
 
@@ -26,7 +25,7 @@ listen: 8000`;
 export function Services(): VNode {
   const { id } = route.value;
   useKeys(rowKeys);
-  return id === '' ? html`<${ServiceList} /><${Domains} />` : html`<${Service} name=${id} />`;
+  return id === '' ? html`<${ServiceList} />` : html`<${Service} name=${id} />`;
 }
 
 function ServiceList(): VNode {

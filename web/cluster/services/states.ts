@@ -1,6 +1,5 @@
-/** The icon and label of each state of a service, a deployment, an instance and a certificate. */
+/** The icon and label of each state of a service, a deployment and an instance. */
 import type { VNode } from 'preact';
-import type { CertificateView } from '../../../protocol/services/ingress.ts';
 import type {
   DeploymentState,
   InstanceState,
@@ -52,15 +51,6 @@ export const instanceStates: Readonly<Record<InstanceState, Appearance>> = {
   draining: ['ended', 'Draining'],
   stopping: ['ended', 'Stopping'],
   stopped: ['ended', 'Stopped'],
-};
-
-export const certificateStates: Readonly<Record<CertificateView['state'], Appearance>> = {
-  valid: ['done', 'Valid'],
-  pending: ['wait', 'Ordering'],
-  missing: ['warn', 'Missing'],
-  expiring: ['warn', 'Expiring'],
-  expired: ['fail', 'Expired'],
-  unknown: ['ended', 'Unknown'],
 };
 
 export function State({ of: [icon, label] }: { of: Appearance }): VNode {
