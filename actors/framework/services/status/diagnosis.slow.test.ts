@@ -98,7 +98,7 @@ test('a lost agent is the cause until it is gone, and then its volume is', () =>
     world.run(waitMs);
     expect(listAlerts()).toEqual(['agent a1 is unavailable: api,db,web']);
   }
-  world.call('cluster.gone', { agentId: 'a1' });
+  world.call('cluster.gone', { agentId: 'a1', loseVolumes: true });
   world.addAgent();
   world.run(10_000);
   expect(listAlerts()).toEqual(['volume db-data-0 is lost or full: api,db,web']);
