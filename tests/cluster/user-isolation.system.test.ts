@@ -182,10 +182,11 @@ it.runIf(isRoot)(
       await run.waitForOutput('before');
     }
     const bufferedExec = users
-      .nobody!.call('task.exec', {
-        taskId,
-        command: 'touch begun; sleep 50',
-      })
+      .nobody!.call(
+        'task.exec',
+        { taskId, command: 'touch begun; sleep 50' },
+        { deadlineMs: 60_000 },
+      )
       .catch(String);
     await expect
       .poll(async () => (await daemon('exec', taskId, '--', 'ls')).output)
