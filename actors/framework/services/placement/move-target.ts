@@ -53,7 +53,8 @@ export function findMoveRefusal(deps: Deps, move: MovingVolumes): string | undef
     const [need] = proposal.definition.settings.networks ? listHostNeeds(proposal.definition) : [];
     if (need !== undefined)
       return `${subject}, because it uses ${need} of its host: apply its file without that first`;
-    const rejection = findRejection(deps, proposal, BINDING_RULES, [target]);
+    // We may not know yet that a new host has a local image. `prepareMove` asks the target itself.
+    const rejection = findRejection(deps, proposal, [...BINDING_RULES, 'image'], [target]);
     if (rejection !== undefined) return `${subject}, which is ${rejection.reason}`;
   }
   const running = [...Map.groupBy(users.filter(shouldRun), ({ service }) => service)];
