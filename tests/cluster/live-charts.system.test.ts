@@ -91,7 +91,7 @@ test('every chart is drawn, and follows its actor', async () => {
   expect(published.toSorted()).toEqual(actorKinds.toSorted());
 
   const { directory, env, natsUrl, run } = await openShell();
-  await run('mesozoo up --detach --no-example --coords 1 --masters 2 --anonymous on');
+  await run('mesozoo up --detach --no-example --coords 1 --masters 2 --agents 2 --anonymous on');
   const { page, errors } = await openInspector(directory, env);
   const waitForFile = (name: string) => `until [ -e '${directory}/${name}' ]; do sleep 0.2; done`;
   const createFile = (name: string) => writeFileSync(join(directory, name), '');
@@ -134,8 +134,16 @@ test('every chart is drawn, and follows its actor', async () => {
   await openChart(page, 'delivery', 'delivered');
   await expectTransition(page, 'SENT', 'delivered');
 
+  // A move waits for the batch task that uses its volume.
+  await run('mesozoo volume create data --size 1M --agent agent-1');
+  await run('mesozoo submit --detach -n writer --cpus 0.1 --volume data -- sleep 900');
+  await expect.poll(() => run('mesozoo ps'), PATIENT).toMatch(/writer .*running/);
+  const moved = run('mesozoo volume move data --to agent-2');
+
   await run('mesozoo status heartbeat http://127.0.0.1:1/');
   for (const kind of published) await openChart(page, kind);
+  await run('mesozoo kill writer');
+  await moved;
 
   expect(errors).toEqual([]);
 }, 600_000);
