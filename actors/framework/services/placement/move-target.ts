@@ -116,7 +116,7 @@ function assessRoom(deps: Deps, { service, index }: VolumeUser, agentId: string)
   const { tasks, serviceHost } = deps;
   const { owner } = service;
   const task = { owner, definition: getTargetVersion(service), index, agentId };
-  const request = toRequest(deps, task, ['network', 'volume']);
+  const request = toRequest(deps, task, ['network', 'volume', 'image']);
   const current = listInstances(service).find((one) => one.index === index && one.location);
   return serviceHost.places.assess(getPlaceId(service, { index }), {
     key: '',
