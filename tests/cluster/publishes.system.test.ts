@@ -106,11 +106,18 @@ it('drops and reports equal publishes whose flow began before the standby, and r
   await cluster.kill(standby);
   await older.publishWhile(() => older.published < 5);
   while ((await countCandidates()) > 1) await pause(50);
-  const publishing = older.publishWhile(() => newer.published < 10);
+  let isListening = false;
+  const publishing = older.publishWhile(() => !isListening);
   cluster.start(standby);
   await waitForStandby();
+  isListening = true;
+  await publishing;
+  // The standby may have taken the receipt of a request that it has missed for that of a later
+  // one. Its count of dropped requests is exact only after the leader has caught up once, which on
+  // a busy machine does not happen while the flow lasts.
+  while ((await older.listTasks()).length < older.published) await pause(50);
   cluster.signal(leader, 'SIGKILL');
-  await Promise.all([publishing, newer.publishWhile(() => newer.published < 10)]);
+  await Promise.all([older, newer].map((each) => each.publishWhile(() => newer.published < 10)));
   expect(await newer.waitForTasks(WAIT_MS)).toHaveLength(10);
   await expect.poll(() => readDropped(standby), { timeout: WAIT_MS }).toBeGreaterThanOrEqual(5);
   const countOutcomes = async () => (await older.listTasks()).length + (await readDropped(standby));
