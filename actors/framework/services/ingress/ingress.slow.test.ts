@@ -7,6 +7,7 @@ import {
   ROUTES_KEY,
   SETTINGS_VARIABLE,
 } from '#protocol/services/ingress.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster, web } from '../testing/service-cluster.ts';
 
 const SHOP = 'shop.example.org';
@@ -128,6 +129,27 @@ test('a change of the hosts leaves the other hosts alone, and keeps the settings
   expect(cluster.ingress).not.toContain(kept);
   expect(cluster.call('service.ingress').settings).toEqual({ email: 'a@example.org' });
   expect(cluster.problems).toEqual([]);
+});
+
+test('a joined host that reports the name of an ingress host gets no instance, and so no key', () => {
+  const cluster = new IngressCluster();
+  cluster.setIngress({ hosts: ['a1.host'] });
+  const host = { id: 'rented-000000', name: 'rented', address: '10.0.0.9', coords: [], masters: 0 };
+  const data = JSON.stringify({ hosts: [{ ...host, joined: {} }] });
+  cluster.cluster.coord.write('create', { path: treePaths.hostRegistry, data });
+  cluster.run(1_000);
+  const impostor = cluster.cluster.agent(`${host.id}-M01234567-S1`, cluster.master);
+  impostor.hostname = 'a1.host';
+  impostor.register();
+  cluster.run(15_000);
+  // The name does select the host for an ordinary constraint on `hostname`.
+  expect(cluster.call('cluster.agents').agents).toContainEqual(
+    expect.objectContaining({ hostname: 'rented', alias: 'a1.host', state: 'active' }),
+  );
+  expect([impostor.started, cluster.ingressAgents]).toEqual([[], ['a1']]);
+
+  cluster.setIngress({ hosts: ['a1.host', 'rented'] });
+  expect(impostor.started).toHaveLength(1);
 });
 
 test('a host can be removed while another one is failing', () => {

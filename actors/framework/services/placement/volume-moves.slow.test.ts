@@ -1,6 +1,7 @@
 /** Moves of volumes, on a real master with fake agents. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { FakeAgent } from '#actors/master/testing/fake-agent.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 import { define, mounts, Shop, volumes as shopVolumes } from '../testing/shop.ts';
 
@@ -216,6 +217,58 @@ test('a volume on which the instance cannot start can move back', () => {
   expect(listPlaces()).toEqual([source.agentId]);
   expect(source.removedVolumes).toContain(oldId);
   expect(source.removedVolumes).not.toContain(getVolume().id);
+});
+
+test.each([
+  { isRestored: false, removals: 1 },
+  { isRestored: true, removals: 0 },
+])("a restored move that is given up keeps the target's copy: %j", ({ isRestored, removals }) => {
+  holdCopy();
+  move();
+  runUntil('copying');
+  world.run(1_000);
+  world.master.kill();
+  // The mark that a restore leaves (supervisor/backup/new-quorum.ts).
+  const path = `${treePaths.reservations}/${source.agentId}`;
+  const { coord } = world.cluster;
+  const record = Buffer.from(coord.nodes.get(path)!.data).toString();
+  const data = record.replace('"spareId":', '"isRestored":true,"spareId":');
+  if (isRestored) coord.write('set', { path, data });
+  world.failOver();
+  // The move went on after the backup, and has deleted the source's copy.
+  target.copyProgress = () => ({ copiedBytes: 0, isDone: true, error: 'the source is missing' });
+  runUntil('failed');
+  world.run(5_000);
+  expect(target.removedVolumes).toHaveLength(removals);
+  expect(source.removedVolumes).toEqual([]);
+});
+
+describe('the volume of a service with a local image', () => {
+  beforeEach(() => {
+    world = new ServiceCluster([]);
+    source = world.addAgent({ docker: 'yes' });
+    source.engine.build('app');
+    world.run(500);
+    world.deploy({ ...stateful, image: 'app' });
+    target = world.addAgent({ docker: 'yes' });
+  });
+
+  test('moves to a host that has just joined with that image', () => {
+    for (const [name, image] of source.engine.images) target.engine.images.set(name, image);
+    world.run(500);
+    move();
+    runUntil('succeeded');
+    expect(listPlaces()).toEqual([target.agentId]);
+  });
+
+  test('stays if the target has another image of that name, and nothing stops', () => {
+    target.engine.build('app');
+    world.run(500);
+    move();
+    runUntil('refused');
+    expect(getVolume().move!.message).toMatch(/local image app .* is missing on a2.*docker load/);
+    expect([world.started.length, listPlaces()]).toEqual([1, [source.agentId]]);
+  });
 });
 
 test("an instance's volumes move together, and those of other indexes stay", () => {
