@@ -224,7 +224,11 @@ const table = {
     download: ['Apptainer from conda-forge', () => ensureCondaProgram('apptainer')],
   },
   'Caddy and Pebble': {
-    suites: ['tests/hosts/lab/ingress.', 'tests/hosts/lab/production/'],
+    suites: [
+      'tests/hosts/lab/ingress.',
+      'tests/hosts/lab/production/',
+      'tests/services/images/compose/production.',
+    ],
     unpacked: {
       caddy: join(UNPACKED_ROOT, 'usr/bin/caddy'),
       pebble: join(UNPACKED_ROOT, 'usr/bin/pebble'),

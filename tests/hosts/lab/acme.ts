@@ -8,14 +8,16 @@
  *     await head.runOk(`mesozoo service ingress head n1 ${pebble.ingressOptions}`);
  *     await n1.runOk(`curl --cacert ${ISSUING_ROOT} https://shop.example.test`);
  */
-import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { which } from '#supervisor/core/programs.ts';
 import { ensureCondaProgram } from '#tests/support/conda.ts';
 import type { LabHost } from './host.ts';
 import type { Lab } from './lab.ts';
+import { quote } from './shell.ts';
 
 const DIRECTORY = '/mnt/pebble';
+const VALIDITY_SECONDS = 90 * 86_400;
 /** On every host: the root of the certificates that Pebble issues. Each start has a new one. */
 export const ISSUING_ROOT = `${DIRECTORY}/issuing-root.pem`;
 /** On every host: the certificate of Pebble's own server. */
@@ -34,36 +36,48 @@ export async function installCaddy(
   }
 }
 
+/**
+ * Returns a script that starts Pebble at https://HOSTNAME:14000/dir, and ends when it answers. It
+ * writes issuing-root.pem and server.pem into its working directory.
+ */
+export function formatPebbleStart(
+  hostname: string,
+  logPath: string,
+  validitySeconds = VALIDITY_SECONDS,
+): string {
+  const pebble = {
+    listenAddress: ':14000',
+    managementListenAddress: '127.0.0.1:15000',
+    certificate: 'server.pem',
+    privateKey: 'server.key',
+    httpPort: 80,
+    tlsPort: 443,
+    certificateValidityPeriod: validitySeconds,
+  };
+  return `echo ${quote(JSON.stringify({ pebble }))} >config.json
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=pebble \
+      -addext subjectAltName=DNS:${hostname} -keyout server.key -out server.pem
+    PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0 \
+      pebble -config config.json >>${logPath} 2>&1 &
+    until curl -fsk -o issuing-root.pem https://127.0.0.1:15000/roots/0; do
+      kill -0 $! || { cat ${logPath}; exit 1; }; sleep 0.2
+    done
+    chmod 644 issuing-root.pem server.pem`;
+}
+
 export class Pebble {
   /** The URL of the ACME directory. */
   readonly url: string;
   private readonly host: LabHost;
 
   /** Resolves when Pebble answers on `host`. It validates at the first address of a name. */
-  static async start(lab: Lab, host: LabHost, { validitySeconds = 90 * 86_400 } = {}) {
+  static async start(lab: Lab, host: LabHost, { validitySeconds = VALIDITY_SECONDS } = {}) {
     const directory = join(lab.outside, 'pebble');
     mkdirSync(directory);
     chmodSync(directory, 0o755);
     copyFileSync(which('pebble')!, join(directory, 'pebble'));
-    const pebble = {
-      listenAddress: ':14000',
-      managementListenAddress: '127.0.0.1:15000',
-      certificate: SERVER_ROOT,
-      privateKey: 'server.key',
-      httpPort: 80,
-      tlsPort: 443,
-      certificateValidityPeriod: validitySeconds,
-    };
-    writeFileSync(join(directory, 'config.json'), JSON.stringify({ pebble }));
-    await host.runOk(`set -e; cd ${DIRECTORY}
-      openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=pebble \
-        -addext subjectAltName=DNS:${host.name} -keyout server.key -out ${SERVER_ROOT}
-      PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0 \
-        ./pebble -config config.json &>>/var/log/pebble.log &
-      until curl -fsk -o ${ISSUING_ROOT} https://127.0.0.1:15000/roots/0; do
-        kill -0 $! || { cat /var/log/pebble.log; exit 1; }; sleep 0.2
-      done
-      chmod 644 ${ISSUING_ROOT} ${SERVER_ROOT}`);
+    const script = formatPebbleStart(host.name, '/var/log/pebble.log', validitySeconds);
+    await host.runOk(`set -e; cd ${DIRECTORY}; PATH=$PWD:$PATH; ${script}`);
     return new Pebble(host);
   }
 
