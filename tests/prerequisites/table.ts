@@ -237,7 +237,7 @@ const table = {
     download: ['Caddy from conda-forge', () => ensureCondaProgram('caddy')],
   },
   "the production tutorial's programs": {
-    suites: ['tests/hosts/lab/production/tutorial.'],
+    suites: ['tests/hosts/lab/production/tutorial.', 'tests/hosts/lab/production/without-root.'],
     packages: {
       gunicorn: '/usr/bin/gunicorn',
       'python3-django': pythonModule('django'),

@@ -2,12 +2,14 @@
 import { copyFileSync, cpSync, existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
+import { getProblemKey, type Problem } from '#protocol/cluster/problems.ts';
 import { listGuideSteps } from '#tests/guide-steps.ts';
 import { ISSUING_ROOT, installCaddy, Pebble } from '../acme.ts';
 import { saveEvidence } from '../drill/drill.ts';
 import { Timeline } from '../drill/timeline.ts';
 import type { LabHost } from '../host.ts';
 import { Lab } from '../lab.ts';
+import { type ClusterAccount, ROOT } from './cluster-accounts.ts';
 import { Customer } from './customer.ts';
 
 const root = resolve(import.meta.dirname, '../../../..');
@@ -15,6 +17,19 @@ export const EXAMPLE = join(root, 'examples/production');
 export const TUTORIAL = readFileSync(join(root, 'docs/tutorials/production.md'), 'utf8');
 const DOMAINS = ['shop.example.org', 'www.example.org'];
 const PATIENT = { timeout: 240_000, interval: 1000 };
+const FAILED_BACKUP = 'SCHEDULE_FAILING schedule/ci/shop-backup';
+/**
+ * A problem is posted once it has lasted 20 s. The cluster lists host4 before its servers run, and on
+ * a starved machine they take that long to start. Nothing else is a reason to call a person.
+ */
+const SLOW_JOIN = [
+  // Its master counts as expected, but has not entered the election.
+  'MASTER_MISSING masters',
+  // Its coord is in the quorum's configuration, but does not answer or serve yet.
+  'COORD_FAILED coords',
+  // Its agent has not registered in time.
+  'AGENT_UNREACHABLE host/host4',
+];
 
 /** How the shop's programs reach the hosts. */
 export interface Packaging {
@@ -27,7 +42,7 @@ export interface Packaging {
 }
 
 /** Rejects at the first step that fails, and then keeps the hosts' logs. */
-export async function followTutorial(packaging: Packaging): Promise<void> {
+export async function followTutorial(packaging: Packaging, account = ROOT): Promise<void> {
   const lab = await Lab.open();
   onTestFinished(() => lab.close(), 120_000);
   const timeline = new Timeline();
@@ -35,8 +50,9 @@ export async function followTutorial(packaging: Packaging): Promise<void> {
   // The pipeline's machine also stands for the internet: it has the CA, the chat and the customers.
   const pebble = await Pebble.start(lab, pipeline);
   try {
-    await new Tutorial(lab, pipeline, pebble, packaging, timeline).follow();
+    await new Tutorial(lab, pipeline, pebble, packaging, account, timeline).follow();
   } catch (error) {
+    for (const host of lab.hosts) await account.collectLogs?.(host);
     timeline.note(`the logs are in ${await saveEvidence(lab, timeline, 'production')}`);
     throw error;
   }
@@ -48,6 +64,7 @@ class Tutorial {
   private readonly pipeline: LabHost;
   private readonly pebble: Pebble;
   private readonly packaging: Packaging;
+  private readonly account: ClusterAccount;
   private readonly timeline: Timeline;
 
   constructor(
@@ -55,12 +72,14 @@ class Tutorial {
     pipeline: LabHost,
     pebble: Pebble,
     packaging: Packaging,
+    account: ClusterAccount,
     timeline: Timeline,
   ) {
     this.lab = lab;
     this.pipeline = pipeline;
     this.pebble = pebble;
     this.packaging = packaging;
+    this.account = account;
     this.timeline = timeline;
   }
 
@@ -91,9 +110,8 @@ class Tutorial {
     await pipeline.runOk('. ./ci.env; mesozoo service apply shop.yaml --var RELEASE=3');
     this.timeline.note(await customer.finish());
     for (const { text } of this.readPosts()) this.timeline.note(`posted: ${text}`);
-    // On a busy machine, a join or a restart lasts long enough to be posted. The planned move and the
-    // leave are no reason to call a person, however long they take.
-    expect(this.listPosted('raised').filter((code) => /^(VOLUME|LEAVE)_/.test(code))).toEqual([]);
+    const raised = this.listPosted('raised');
+    expect(raised.filter((key) => !SLOW_JOIN.includes(key))).toEqual([FAILED_BACKUP]);
   }
 
   private async startCluster(): Promise<[LabHost, LabHost]> {
@@ -106,7 +124,7 @@ class Tutorial {
     const host1 = await this.prepare(await lab.addInstalledHost('host1'));
     const host2 = await this.prepare(await lab.addHost('host2'));
     await host1.runOk('mkdir -m 1777 /srv/backups');
-    await host2.runOk(`${await this.runThrough('host invite', host1)} --at-boot`);
+    await this.runOk(`${await this.runThrough('host invite', host1)} --at-boot`, host2);
     await this.join(await this.prepare(await lab.addHost('host3')), host1);
     return [host1, host2];
   }
@@ -115,11 +133,17 @@ class Tutorial {
     await installCaddy([host]);
     await this.packaging.install(host);
     await host.runOk(/^useradd .*$/m.exec(TUTORIAL)![0]);
+    await this.account.prepare?.(host);
     return host;
   }
 
   private async join(host: LabHost, host1: LabHost): Promise<void> {
-    await host.runOk(`${await host1.runOk('mesozoo host invite --coord --master')} --at-boot`);
+    const command = await this.runOk('mesozoo host invite --coord --master', host1);
+    await this.runOk(`${command} --at-boot`, host);
+  }
+
+  private runOk(script: string, host: LabHost): Promise<string> {
+    return host.runOk(this.account.wrap(script));
   }
 
   private async deployFirstRelease(host1: LabHost): Promise<void> {
@@ -142,7 +166,7 @@ class Tutorial {
   private async backUpAndRestore(customer: Customer): Promise<void> {
     const { pipeline } = this;
     await this.runThrough('cron run', pipeline);
-    await expect.poll(() => this.listPosted('raised'), PATIENT).toContain('SCHEDULE_FAILING');
+    await expect.poll(() => this.listPosted('raised'), PATIENT).toContain(FAILED_BACKUP);
     const [, shownMessage] = /^```text\n(.*?)…\n```$/ms.exec(TUTORIAL)!;
     expect(this.readPosts().map(({ text }) => text)).toContainEqual(
       expect.stringContaining(shownMessage!),
@@ -153,7 +177,7 @@ class Tutorial {
     const output = await this.runThrough('restore.sh', pipeline);
     expect(Number(/Orders restored: (\d+)/.exec(output)![1])).toBeGreaterThan(acknowledgedCount);
     await this.runThrough('volume rm', pipeline);
-    await expect.poll(() => this.listPosted('resolved'), PATIENT).toContain('SCHEDULE_FAILING');
+    await expect.poll(() => this.listPosted('resolved'), PATIENT).toContain(FAILED_BACKUP);
   }
 
   /** Runs the next commands, up to the one that contains `last`, and returns its stdout. */
@@ -180,23 +204,23 @@ class Tutorial {
       .replace('https://chat.example.org/hooks/TOKEN', `http://${this.pipeline.name}/webhook`)
       .replace(/service ingress .*/, `$& ${this.pebble.ingressOptions}`)
       .replace('mesozoo submit', `$& ${this.packaging.submitOptions ?? ''}`);
+    const script = `export CURL_CA_BUNDLE=${ISSUING_ROOT}; ${local}`;
     // Each command has a new shell, so the pipeline's login is repeated.
-    const login = host === this.pipeline ? '. ./ci.env;' : '';
-    return host.run(`export CURL_CA_BUNDLE=${ISSUING_ROOT}; ${login} ${local}`);
+    return host.run(host === this.pipeline ? `. ./ci.env; ${script}` : this.account.wrap(script));
   }
 
   private copyLogin(host1: LabHost): void {
-    copyFileSync(host1.path('/root/ci.env'), this.pipeline.path('/root/ci.env'));
+    copyFileSync(host1.path(`${this.account.home}/ci.env`), this.pipeline.path('/root/ci.env'));
   }
 
-  private readPosts(): ({ text: string } & Record<'raised' | 'resolved', { code: string }[]>)[] {
+  private readPosts(): ({ text: string } & Record<'raised' | 'resolved', Problem[]>)[] {
     const path = join(this.lab.outside, 'webhook.jsonl');
     const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n').slice(0, -1) : [];
     return lines.map((line) => JSON.parse(line));
   }
 
-  /** Returns each code once, because a failover may repeat a post. */
+  /** Returns each problem's key once, because a failover may repeat a post. */
   private listPosted(change: 'raised' | 'resolved'): string[] {
-    return [...new Set(this.readPosts().flatMap((post) => post[change].map(({ code }) => code)))];
+    return [...new Set(this.readPosts().flatMap((post) => post[change].map(getProblemKey)))];
   }
 }
