@@ -12,6 +12,7 @@ import { type CommandDeps, connectCommand } from '../core/run-command.ts';
 import {
   commandsDirectory,
   failUsage,
+  JobLookupError,
   SLURM_VERSION,
   type SlurmCommand,
   type SlurmContext,
@@ -100,7 +101,8 @@ async function runSlurmCommand(
     const text = formatError(error) ?? '';
     const reason = connection ? await abbreviateTaskIds(connection, text) : text;
     const denial = describeDenial(name, error);
-    report(`error: ${denial}${denial ? reason.replace(/^permission denied: /, '') : reason}`);
+    if (error instanceof JobLookupError) platform.stderr.write(`${reason}\n`);
+    else report(`error: ${denial}${denial ? reason.replace(/^permission denied: /, '') : reason}`);
     return exitCodes.failed;
   } finally {
     // A failed connection has already been reported above.

@@ -37,6 +37,13 @@ export interface SlurmContext {
   report(text: string): void;
 }
 
+/** Printed as Slurm prints it, without the command's name, because tools match the whole line. */
+export class JobLookupError extends Error {
+  constructor(reason: string) {
+    super(`slurm_load_jobs error: ${reason}`);
+  }
+}
+
 /** Throws BAD_ARGUMENT. */
 export function failUsage(reason: string): never {
   throw new MesozooError('BAD_ARGUMENT', reason);

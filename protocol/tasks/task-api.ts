@@ -92,7 +92,13 @@ export const taskEndpoints = {
     description: 'Lists the tasks that match a filter, in pages.',
     request: listRequest,
     /** `warnings` explains why ended tasks may be missing. With `fields`, see `TaskWith`. */
-    reply: replyType<{ tasks: TaskView[]; more: boolean; warnings?: readonly string[] }>(),
+    reply: replyType<{
+      tasks: TaskView[];
+      more: boolean;
+      warnings?: readonly string[];
+      /** With `numbers`: the leader's time, by which a client can judge the ages of these tasks. */
+      nowMs?: number;
+    }>(),
     permission: 'user',
     audit: 'none',
     webUi: false,

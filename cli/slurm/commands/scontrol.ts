@@ -3,6 +3,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { matchesNodeName } from '../allocation.ts';
 import {
   failUsage,
+  JobLookupError,
   requestTask,
   SLURM_VERSION,
   type SlurmCommand,
@@ -20,13 +21,13 @@ import {
 } from '../fields/descriptions.ts';
 import { describeStep } from '../fields/step-fields.ts';
 import type { Options } from '../getopt.ts';
+import { MIN_JOB_AGE_SECONDS, readOldestEndMs } from '../job-age.ts';
 import { findJobs, parseJobIds } from '../jobs.ts';
 import { listNodes, listPartitions, readRoleSettings } from '../nodes.ts';
 import { findRunningSteps, listRunningSteps } from '../records/job-steps.ts';
 import { KILL_WAIT_SECONDS } from '../request/submission.ts';
 import { compareHosts, formatHostList, formatSlurmTime, hostList } from '../values.ts';
 import { explainWaiting } from '../waiting.ts';
-import { MIN_JOB_AGE_SECONDS } from './squeue.ts';
 
 export const scontrol: SlurmCommand = {
   usage: `scontrol show job|step|node|partition|hostnames|config [NAME]
@@ -124,8 +125,7 @@ async function show(
   const is = (...names: string[]) =>
     entity.length > 2 && names.some((each) => each.startsWith(entity.toLowerCase()));
   const lines = (all: readonly Description[]) => {
-    if (all.length === 0 && name !== undefined)
-      failUsage(is('jobs', 'jobid') ? 'Invalid job id specified' : `${entity} ${name} not found`);
+    if (all.length === 0 && name !== undefined) failUsage(`${entity} ${name} not found`);
     return all.map((description) => {
       const parts = description.map((line) =>
         Object.entries(line)
@@ -151,16 +151,11 @@ async function show(
     failUsage(
       `invalid entity "${entity}"; supported: job, step, node, partition, hostnames and config`,
     );
-  const jobs = await findJobs(
-    call,
-    name === undefined
-      ? { sinceMs: Date.now() - MIN_JOB_AGE_SECONDS * 1000 }
-      : { ids: parseJobIds([name]), sinceMs: 0 },
-  );
+  const ids = name === undefined ? undefined : parseJobIds([name]);
+  const jobs = await findJobs(call, { ids, sinceMs: await readOldestEndMs(call, ids) });
+  if (jobs.length === 0 && ids !== undefined) throw new JobLookupError('Invalid job id specified');
   await explainWaiting(call, jobs);
-  return jobs.length === 0 && name === undefined
-    ? ['No jobs in the system']
-    : lines(jobs.map(describeJob));
+  return jobs.length === 0 ? ['No jobs in the system'] : lines(jobs.map(describeJob));
 }
 
 function expandHosts(text: string | undefined): string[] {

@@ -1,5 +1,5 @@
 /** squeue(1): lists pending and running jobs, or running steps. */
-import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
+import { failUsage, JobLookupError, type SlurmCommand, type SlurmContext } from '../command.ts';
 import {
   DOCUMENT_OPTIONS,
   describeQueuedJob,
@@ -18,7 +18,8 @@ import {
 } from '../formats.ts';
 import type { Options } from '../getopt.ts';
 import { createJobFilter, type Job, type JobWith } from '../job.ts';
-import { findJobs, findProjectedJobs, type JobQuery, parseJobIds, resolveJobIds } from '../jobs.ts';
+import { isRemembered, readOldestEndMs } from '../job-age.ts';
+import { findJobs, findProjectedJobs, type JobQuery, parseJobIds } from '../jobs.ts';
 import {
   isNamedBy,
   type JobStep,
@@ -29,9 +30,6 @@ import {
 import { formatSlurmMemory } from '../values.ts';
 import { explainWaiting } from '../waiting.ts';
 import { addVariables, printListing } from './listing.ts';
-
-/** How long `--states` still shows an ended job (Slurm's MinJobAge). */
-export const MIN_JOB_AGE_SECONDS = 300;
 
 const formats: Readonly<Record<string, string>> = {
   usual: '%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R',
@@ -145,12 +143,12 @@ async function selectJobs<Row extends JobWith>(
     ids,
     names: options.list('name'),
     expandsArrays: options.has('array') || options.has('array-unique'),
-    ...(includesEnded && { sinceMs: ids ? 0 : Date.now() - MIN_JOB_AGE_SECONDS * 1000 }),
+    ...(includesEnded && { sinceMs: await readOldestEndMs(call, ids) }),
   });
   // Tools that poll with --only-job-state expect no output for a job that has been forgotten.
-  const mustExist = ids?.length === 1 && !options.has('only-job-state');
-  if (mustExist && found.length === 0 && (await resolveJobIds(call, ids)).tasks.size === 0)
-    failUsage('Invalid job id specified');
+  const mustExist = ids?.length === 1 && !options.last('only-job-state', 'steps');
+  if (mustExist && found.length === 0 && !(await isRemembered(call, ids[0]!)))
+    throw new JobLookupError('Invalid job id specified');
   // No job has a licence or a reservation.
   if (options.last('licenses', 'reservation')) return [];
   const { owner } = await call.connect();

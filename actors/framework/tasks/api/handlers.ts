@@ -189,8 +189,10 @@ export function createTaskHandlers(
     'task.list': {
       handle: (filter, { caller, respond, refuse }) => {
         const warnings = health.warnings();
-        const sendReply = (page: TaskReplies['list']) =>
+        const sendReply = (listed: TaskReplies['list']) => {
+          const page = filter.numbers ? { ...listed, nowMs: clock.wallMs() } : listed;
           respond(warnings.length === 0 ? page : { ...page, warnings });
+        };
         const toView = createProjection(
           { deps, taskStore, launches, clock, caller },
           filter.fields,
