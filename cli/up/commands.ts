@@ -1,5 +1,6 @@
 /** Defines the commands `mesozoo up` and `mesozoo down`. */
 
+import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -238,9 +239,15 @@ export function addDown(program: Command): void {
     .addHelpText('after', '\nExamples:\n  mesozoo down\n  mesozoo down --data ~/five')
     .action(async (rawOptions: { data?: string; now?: boolean; notAtBoot?: boolean }) => {
       const [data, terminal] = [resolveDataDirectory(rawOptions), createStdoutTerminal()];
-      await stopCluster(data, terminal, rawOptions.now);
+      const wasRunning = await stopCluster(data, terminal, rawOptions.now);
       await removeShutdownUnit(data, terminal);
-      stopAtBoot(data, rawOptions.notAtBoot === true, terminal);
+      const hadUnit = stopAtBoot(data, rawOptions.notAtBoot === true, terminal);
+      // A second `down` succeeds. Without a directory, the cluster that was meant may still run.
+      if (!wasRunning && !hadUnit && !existsSync(data.path))
+        throw new MesozooError(
+          'WRONG_DATA_DIRECTORY',
+          `nothing was stopped, because ${data.path} does not exist: run "mesozoo down" in the directory of "mesozoo up", or name the data directory with --data DIR`,
+        );
     });
 }
 

@@ -107,12 +107,16 @@ export function writeReadyFile(data: DataDirectory): void {
 
 /**
  * Stops the unit after the cluster has been stopped, so that systemd does not restart it.
- * `shouldRemove` also deletes the unit.
+ * `shouldRemove` also deletes the unit. Returns false if there is none.
  */
-export function stopAtBoot(data: DataDirectory, shouldRemove: boolean, reporter: Reporter): void {
+export function stopAtBoot(
+  data: DataDirectory,
+  shouldRemove: boolean,
+  reporter: Reporter,
+): boolean {
   const systemd = new Systemd();
   const unit = systemd.findUnit(data.path);
-  if (unit === undefined) return;
+  if (unit === undefined) return false;
   // The unit may be waiting to restart.
   if (systemd.isRunning()) systemd.systemctl('stop', unit);
   if (shouldRemove) {
@@ -124,6 +128,7 @@ export function stopAtBoot(data: DataDirectory, shouldRemove: boolean, reporter:
       `mesozoo starts again at boot, or with "${start}". Use --not-at-boot to remove the unit.`,
     );
   }
+  return true;
 }
 
 /**

@@ -59,9 +59,9 @@ export class ShutdownFollower {
   }
 
   /** `howToHurry` completes the sentence "… kills them within 3 s". */
-  async follow(stopped: Promise<void>, howToHurry: string): Promise<void> {
+  follow<Result>(stopped: Promise<Result>, howToHurry: string): Promise<Result> {
     const timer = setInterval(() => this.poll(howToHurry), POLL_MS);
-    await stopped.finally(() => clearInterval(timer));
+    return stopped.finally(() => clearInterval(timer));
   }
 
   private poll(howToHurry: string): void {

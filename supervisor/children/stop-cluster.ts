@@ -22,17 +22,22 @@ const SUPERVISOR_MS = 60_000;
 const POLL_MS = 50;
 
 /**
- * With `now`, the instances of services get neither their drain nor their full grace period. Throws
- * WRONG_DATA_DIRECTORY if another command, such as a restore, keeps the directory locked.
+ * With `now`, the instances of services get neither their drain nor their full grace period. Resolves
+ * with false if nothing was running. Throws WRONG_DATA_DIRECTORY if another command, such as a
+ * restore, keeps the directory locked.
  */
-export function stopCluster(data: DataDirectory, reporter: Reporter, now = false): Promise<void> {
+export function stopCluster(
+  data: DataDirectory,
+  reporter: Reporter,
+  now = false,
+): Promise<boolean> {
   assertNoOtherHost(data);
   const follower = new ShutdownFollower(data, reporter);
   if (now) follower.hurry();
   return follower.follow(stopProcesses(data, reporter), '"mesozoo down --now"');
 }
 
-async function stopProcesses(data: DataDirectory, reporter: Reporter): Promise<void> {
+async function stopProcesses(data: DataDirectory, reporter: Reporter): Promise<boolean> {
   const sinceMs = Date.now();
   const { hadSupervisor, unlock } = await takeOverDirectory(data, reporter);
   try {
@@ -44,11 +49,14 @@ async function stopProcesses(data: DataDirectory, reporter: Reporter): Promise<v
     const agents = listAgents(data);
     const hadTasks = await cleanUpTasks(data, agents);
     const hadProxy = await stopProxy(data.resolve('proxy'));
-    if (!hadSupervisor && orphans.length === 0 && !hadTasks && !hadProxy)
-      return reporter.line(`Nothing is running from ${data.path}. ${suggestRoot() ?? ''}`.trim());
+    if (!hadSupervisor && orphans.length === 0 && !hadTasks && !hadProxy) {
+      reporter.line(`Nothing is running from ${data.path}. ${suggestRoot() ?? ''}`.trim());
+      return false;
+    }
     reportStoppedTasks(reporter, data, agents, sinceMs);
     data.recordProcesses({ children: [] });
     reportStopped(reporter, data, sinceMs, data.path);
+    return true;
   } finally {
     unlock?.();
   }
