@@ -3,7 +3,7 @@
  * for as long as `squeue -j` succeeds. `sacct` forgets nothing.
  */
 import { requestTask, type SlurmContext } from './command.ts';
-import { findJobs, type JobId, LIVE, resolveJobIds } from './jobs.ts';
+import { findJobsStrictly, type JobId, LIVE, resolveJobIds } from './jobs.ts';
 
 /** How long an ended job is remembered (Slurm's MinJobAge). */
 export const MIN_JOB_AGE_SECONDS = 300;
@@ -29,5 +29,5 @@ export async function isRemembered(call: SlurmContext, id: JobId): Promise<boole
   if (task === undefined) return false;
   const sinceMs = await readOldestEndMs(call, [id]);
   if (task.number === id.number) return (task.endedAtMs ?? sinceMs) >= sinceMs;
-  return (await findJobs(call, { ids: [id], sinceMs })).length > 0;
+  return (await findJobsStrictly(call, { ids: [id], sinceMs })).length > 0;
 }

@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { getArrayIndices, IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import { findServiceName, formatSparedServices } from '#protocol/tasks/service-tasks.ts';
@@ -16,7 +17,7 @@ import {
   listTasks,
   type TaskFilter,
 } from '../tasks/lookup.ts';
-import { failUsage, requestTask, type SlurmContext } from './command.ts';
+import { failUsage, JobLookupError, requestTask, type SlurmContext } from './command.ts';
 import { JOB_FIELDS, Job, type JobTask, type JobWith, toJobState } from './job.ts';
 
 /** With this filter, the master does not read its history. */
@@ -70,10 +71,34 @@ export async function findTasksByNumber(
 }
 
 /**
- * Returns the jobs' tasks by number, and the ids with each element's own number replaced by its
- * array and index. An id without a task is unknown.
+ * Call this before you say that a job does not exist, and then look again: the request waits for a
+ * new leader that is fetching the history. Throws JobLookupError if the job may be in a part that the
+ * leader lacks, in the words after which tools try again.
  */
-export async function resolveJobIds(
+export async function requireHistory(call: SlurmContext, id: JobId): Promise<void> {
+  const element = id.elements === undefined ? '' : `_${parseIndices(id.elements)!.at(0)}`;
+  await requestTask(call, 'task.get', { taskId: `${id.number}${element}` }).catch((error) => {
+    const code = error instanceof MesozooError && error.code;
+    if (code === 'UNAVAILABLE' || code === 'NO_HISTORY')
+      throw new JobLookupError(`Unable to contact slurm controller: ${error.message}`);
+    if (code !== 'NO_TASK') throw error;
+  });
+}
+
+/** Like `resolveListedIds`, but an id without a task is invalid. Throws as `requireHistory`. */
+export async function resolveJobIds(call: SlurmContext, given: readonly JobId[]) {
+  const resolved = await resolveListedIds(call, given);
+  const unknown = resolved.ids.find(({ number }) => !resolved.tasks.has(number));
+  if (unknown === undefined) return resolved;
+  await requireHistory(call, unknown);
+  return resolveListedIds(call, given);
+}
+
+/**
+ * Returns the jobs' tasks by number, and the ids with each element's own number replaced by its
+ * array and index. An id without a task is unknown, or in a missing part of the history.
+ */
+export async function resolveListedIds(
   call: SlurmContext,
   given: readonly JobId[],
 ): Promise<{ ids: JobId[]; tasks: Map<number, TaskView> }> {
@@ -114,6 +139,15 @@ export function findJobs(call: SlurmContext, query: JobQuery): Promise<Job[]> {
   return collectJobs(call, query, (filter) => listSorted(call, filter));
 }
 
+/** Like `findJobs`, but if there are none, the ids are invalid. Throws as `requireHistory`. */
+export async function findJobsStrictly(call: SlurmContext, query: JobQuery): Promise<Job[]> {
+  const jobs = await findJobs(call, query);
+  if (jobs.length > 0 || query.ids === undefined) return jobs;
+  for (const id of (await resolveJobIds(call, query.ids)).ids)
+    if (id.elements !== undefined) await requireHistory(call, id);
+  return findJobs(call, query);
+}
+
 /** Like `findJobs`, but the tasks may have only `JOB_FIELDS` and `fields`. */
 export function findProjectedJobs(
   call: SlurmContext,
@@ -152,7 +186,7 @@ async function collectJobs<Task extends JobTask>(
   list: (filter: TaskFilter) => Promise<Task[]>,
 ): Promise<Job<Task | TaskView>[]> {
   const { names, sinceMs } = query;
-  const { ids, tasks: named } = (query.ids && (await resolveJobIds(call, query.ids))) ?? {};
+  const { ids, tasks: named } = (query.ids && (await resolveListedIds(call, query.ids))) ?? {};
   const tasks: (Task | TaskView)[] = named
     ? [...named.values()].sort((a, b) => a.number - b.number)
     : await list(toTaskFilter(query));

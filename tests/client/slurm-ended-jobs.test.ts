@@ -31,12 +31,14 @@ beforeEach(() => {
   const ended = [cluster.submit({ name: 'job' }), cluster.submit({ name: 'ended', array })];
   cluster.submit({ name: 'live', array });
   cluster.submit({ name: 'held', held: true });
+  cluster.run(2000);
   cluster.world.runUntil(() => ended.every((id) => cluster.stateInTree(id) === undefined));
 });
 afterEach(() => expect(cluster.crashes).toEqual([]));
 
 function run(line: string) {
   const client = new FakeCluster();
+  client.workingDirectory = () => ({ directory: () => '/proc', umask: 0o22 });
   for (const name of ['task.list', 'task.get', 'task.explain', 'task.kill'])
     client.replies[name] = (request) => {
       const reply = cluster.ask(name, request);
@@ -79,4 +81,36 @@ describe.each([
       expect(await run(`squeue -h -Si -o%i ${options}`), options).toEqual(printed('5_2\n8\n'));
     expect(await run('sacct -nPX -oJobID -j1,2')).toEqual(printed('1\n2_1\n2_2\n'));
   });
+});
+
+test('a job in a missing part of the history is unavailable, and not invalid', async () => {
+  // The successor must have no time to copy the history.
+  leader.kill();
+  cluster.failOver(leader);
+  const unavailable = 'Unable to contact slurm controller: the leading master lacks a part';
+  for (const waitMs of [0, 31_000]) {
+    cluster.run(waitMs);
+    // JupyterHub's batchspawner matches this at the start, and keeps the server.
+    for (const line of ['squeue -j1', 'squeue -j3', 'scontrol show job 1'])
+      expect((await run(line)).stderr, line).toMatch(
+        RegExp(`^slurm_load_jobs error: ${unavailable}`),
+      );
+    for (const line of [
+      ...['show job 5_1', 'hold 1', 'requeue 1', 'write batch_script 1'].map(
+        (words) => `scontrol ${words}`,
+      ),
+      'scontrol update JobId=8 Dependency=afterok:1',
+      'srun --jobid 1 true',
+      'scancel 1',
+    ])
+      expect(await run(line), line).toMatchObject({
+        exitCode: 1,
+        stderr: expect.stringContaining(unavailable),
+      });
+  }
+  // The other jobs of a command are not affected.
+  await run('scancel 1 8');
+  expect(await run('squeue -h -tall -j1,8 -o%T')).toEqual(printed('CANCELLED\n'));
+  cluster.ask('task.history', { acceptLoss: true });
+  expect(await run('squeue -j1')).toEqual(INVALID);
 });

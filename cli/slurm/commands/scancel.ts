@@ -8,8 +8,10 @@ import { createJobFilter, Job } from '../job.ts';
 import {
   findJobs,
   findTasksByNumber,
+  type JobId,
   parseJobIds,
-  resolveJobIds,
+  requireHistory,
+  resolveListedIds,
   withoutServices,
 } from '../jobs.ts';
 import { findRunningSteps, isStepId, splitIds } from '../records/job-steps.ts';
@@ -71,12 +73,14 @@ export const scancel: SlurmCommand = {
       if (!(await signalStep(call, id, signal ?? 'SIGKILL'))) fail(id, 'Invalid job id specified');
     }
     if (stepIds.length > 0 && operands.length === 0) return exitCode;
-    const jobs = await selectJobs(call, options, operands, (number) =>
-      fail(number, 'Invalid job id specified'),
-    );
+    const unknown: JobId[] = [];
+    const jobs = await selectJobs(call, options, operands, (id) => unknown.push(id));
     // Cancel pending jobs first, or they would start on the resources that the running ones free.
     jobs.sort((a, b) => Number(b.state === 'PENDING') - Number(a.state === 'PENDING'));
     while (jobs.length > 0) await Promise.all(jobs.splice(0, REQUESTS_AT_ONCE).map(act));
+    // This comes last, so that a job which is unavailable does not spare the others.
+    if (unknown.length > 0 && !options.has('quiet')) await requireHistory(call, unknown[0]!);
+    for (const { number } of unknown) fail(number, 'Invalid job id specified');
     return exitCode;
   },
 };
@@ -101,12 +105,12 @@ async function selectJobs(
   call: SlurmContext,
   options: Options,
   operands: readonly string[],
-  onUnknownJob: (number: number) => void,
+  onUnknownJob: (id: JobId) => void,
 ): Promise<Job[]> {
   const matches = createJobFilter(options);
-  const { ids, tasks } = await resolveJobIds(call, parseJobIds(operands));
+  const { ids, tasks } = await resolveListedIds(call, parseJobIds(operands));
   for (const { number, elements } of ids)
-    if (!tasks.has(number) || (elements && !tasks.get(number)!.array)) onUnknownJob(number);
+    if (!tasks.has(number) || (elements && !tasks.get(number)!.array)) onUnknownJob({ number });
   const hasElements = ids.some(({ elements }) => elements !== undefined);
   if (!hasElements && !options.last(...FILTERS))
     return [...tasks.values()].map((task) => new Job(task));

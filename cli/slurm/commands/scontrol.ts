@@ -22,7 +22,7 @@ import {
 import { describeStep } from '../fields/step-fields.ts';
 import type { Options } from '../getopt.ts';
 import { MIN_JOB_AGE_SECONDS, readOldestEndMs } from '../job-age.ts';
-import { findJobs, parseJobIds } from '../jobs.ts';
+import { findJobs, findJobsStrictly, parseJobIds } from '../jobs.ts';
 import { listNodes, listPartitions, readRoleSettings } from '../nodes.ts';
 import { findRunningSteps, listRunningSteps } from '../records/job-steps.ts';
 import { KILL_WAIT_SECONDS } from '../request/submission.ts';
@@ -71,7 +71,7 @@ async function requeue(call: SlurmContext, words: readonly string[], held: boole
   // A job that requeues itself does so after its warning, and is about to be killed. It cannot wait
   // long for a login.
   await call.connect({ isUrgent: ownIds.includes(words.join()) });
-  const jobs = await findJobs(call, { ids, sinceMs: 0 });
+  const jobs = await findJobsStrictly(call, { ids, sinceMs: 0 });
   if (jobs.length === 0) failUsage('Invalid job id specified');
   const pinned = jobs.find(({ task }) => task.request.requeue === false);
   if (pinned !== undefined)
@@ -152,7 +152,7 @@ async function show(
       `invalid entity "${entity}"; supported: job, step, node, partition, hostnames and config`,
     );
   const ids = name === undefined ? undefined : parseJobIds([name]);
-  const jobs = await findJobs(call, { ids, sinceMs: await readOldestEndMs(call, ids) });
+  const jobs = await findJobsStrictly(call, { ids, sinceMs: await readOldestEndMs(call, ids) });
   if (jobs.length === 0 && ids !== undefined) throw new JobLookupError('Invalid job id specified');
   await explainWaiting(call, jobs);
   return jobs.length === 0 ? ['No jobs in the system'] : lines(jobs.map(describeJob));

@@ -12,7 +12,7 @@ import { runExecSession } from '../../tasks/attached/exec.ts';
 import { commandsDirectory, failUsage, type SlurmContext } from '../command.ts';
 import { type Option, Options } from '../getopt.ts';
 import type { Job } from '../job.ts';
-import { findJobs, parseJobId } from '../jobs.ts';
+import { findJobsStrictly, parseJobId } from '../jobs.ts';
 import { buildEntryRequest, ENTER_VARIABLE, JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
 import type { Environment } from '../steps/current-job.ts';
 import { requestResumableExec, waitOutOutage } from '../steps/resumable-exec.ts';
@@ -94,7 +94,7 @@ export function readStepRequest(env: Environment): Omit<StepRequest, 'options'> 
 }
 
 async function findRunningJob(call: SlurmContext, id: string): Promise<Job> {
-  const [job, ...others] = await findJobs(call, { ids: [parseJobId(id)], sinceMs: 0 });
+  const [job, ...others] = await findJobsStrictly(call, { ids: [parseJobId(id)], sinceMs: 0 });
   const refuse = (reason: string) =>
     failUsage(`Unable to confirm allocation for job ${id}: ${reason}`);
   const remedy = 'check --jobid and the variable SLURM_JOB_ID';
