@@ -70,3 +70,38 @@ test('fields say whether a task is too large, and whose quota it waits for', () 
   expect(read(1)).toEqual({ quotaRole: 'default' });
   expect(read(4)).toEqual({ tooLarge: true, quotaRole: 'default' });
 });
+
+test.each([
+  ['resources', { resources: { cpus: 2 } }],
+  ['constraints', { constraints: [{ attribute: 'rack', equals: '9' }] }],
+  ['release', { held: true }],
+  ['begin', { beginAtMs: 4e12 }],
+])('an array waits for %s, like its elements', (waitingFor, request) => {
+  const { cluster, explain } = nearlyFull(1);
+  const taskId = cluster.submit({ name: 'map', array: { indices: '1-3' }, ...request });
+  cluster.run(50);
+  expect(explain(taskId)).toMatchObject({ waitingFor });
+});
+
+test('an array explains an element that has already run, and its own limit', () => {
+  const cluster = new SmallCluster();
+  const master = cluster.master('m1');
+  cluster.lead(master);
+  const agent = cluster.agent('a1', master);
+  agent.onLaunch = ({ attemptId }) => agent.run(attemptId);
+  const retry = { attempts: 2, delaySeconds: 600 };
+  const taskId = cluster.submit({ name: 'map', array: { indices: '1-2', atOnce: 1 }, retry });
+  const explain = () => {
+    cluster.run(1000);
+    return cluster.ask('task.explain', { taskId });
+  };
+  expect.soft(explain()).toMatchObject({
+    waitingFor: 'end',
+    summary: expect.stringContaining('1 waiting; it runs 1 at a time'),
+  });
+  agent.status(cluster.attempt(`${taskId}_1`), 'TASK_FAILED', { exitCode: 1 });
+  expect(explain()).toMatchObject({
+    waitingFor: 'retry',
+    summary: expect.stringContaining('next element: attempt 1 of 2 did not finish'),
+  });
+});

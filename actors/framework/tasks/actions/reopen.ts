@@ -6,7 +6,7 @@
 
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Archiver } from '../history/archiver.ts';
-import { validateTimes } from '../model/request.ts';
+import { recordChanges, validateTimes } from '../model/request.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { requireArrayDependencies, requireKnownDependencies } from '../store/dependencies.ts';
 import { recordDefaults } from '../submit/admission.ts';
@@ -31,11 +31,15 @@ export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void
   prepareRerun(deps, [task], (payloads) => {
     // The task may have been reopened or archived while its payload was read.
     if (task.chart.isFinal) {
-      validateReopening(deps, task);
+      const readyAtMs = validateReopening(deps, task) ?? 0;
       deps.leases.requireLive(getSubmittedTask(task));
       recordDefaults(task, deps.admission.admit('reopen', task, deps.caller));
       getSubmittedTask(task).payload = payloads.get(task);
       deps.archiver.exclude(task);
+      // A reopened array does not evaluate its dependencies again, and so not their delays either.
+      const array = task.element?.array;
+      if (array !== undefined && readyAtMs > (array.request.beginAtMs ?? 0))
+        array.request = recordChanges(array, { beginAtMs: readyAtMs });
       if (task.element === undefined) deps.lifecycle.reopen(task);
       else deps.lifecycle.arrays.reopenElement(task);
     }
@@ -43,7 +47,8 @@ export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void
   });
 }
 
-function validateReopening({ taskStore, clock }: ReopenDeps, task: Task): void {
+/** Returns what `requireArrayDependencies` does, if the array is to be reopened too. */
+function validateReopening({ taskStore, clock }: ReopenDeps, task: Task): number | undefined {
   const { id, request, chart, element } = task;
   if (task.array !== undefined)
     throw new MesozooError('BAD_REQUEST', `task ${id} is an array: specify one of its elements`);
@@ -56,8 +61,9 @@ function validateReopening({ taskStore, clock }: ReopenDeps, task: Task): void {
   if (taskStore.get(id) !== task) throw createError('has been archived');
   if (element?.array.chart.state === 'TASK_KILLING') throw createError('its array is being killed');
   requireKnownDependencies(taskStore, task);
-  if (element?.array.chart.isFinal) requireArrayDependencies(taskStore, task);
   validateTimes(request, clock.wallMs());
   // Otherwise a user could end a whole share of tasks, submit another, and reopen the first.
   taskStore.liveLimit.requireRoom(task.owner);
+  if (!element?.array.chart.isFinal) return undefined;
+  return requireArrayDependencies(taskStore, task, clock.wallMs());
 }

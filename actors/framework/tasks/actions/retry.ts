@@ -10,11 +10,12 @@
 import type { CoordClient } from '#actors/client/contract.ts';
 import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
 import { catchErrors } from '#actors/core/time-slicer.ts';
+import type { Clock } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
-import { IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import { getArrayIndices, IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import { isSender } from '#protocol/tasks/notification-senders.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
@@ -41,7 +42,7 @@ import { selectPage } from '../queries/list.ts';
 import {
   requireArrayDependencies,
   requireKnownDependencies,
-  resolveConditions,
+  resolveForRerun,
 } from '../store/dependencies.ts';
 import { findTask, type TaskStore } from '../store/task-store.ts';
 import { createFixedSenderError } from '../submit/admission.ts';
@@ -56,6 +57,7 @@ const READS_PER_STEP = 100;
 export interface RetryDeps {
   readonly slicer: CommitSlicer;
   readonly taskStore: TaskStore;
+  readonly clock: Clock;
   readonly caller: Caller;
   readonly leases: Pick<LeaseTracker, 'refresh' | 'requireLive'>;
   readonly client: Pick<CoordClient, 'request'>;
@@ -168,6 +170,9 @@ export function retryEach(
     requireControl(deps.caller, task);
     if (!isRetryCandidate(deps.taskStore, task, request))
       throw new MesozooError('BAD_REQUEST', `task ${task.id} has been retried in the meantime`);
+    // The successor has a higher number, and may be in a part of the history that the leader lacks.
+    if (task.order < deps.taskStore.archivedEarlierUpTo && !findSuccessor(deps.taskStore, task))
+      deps.taskStore.requireCompleteHistory?.();
     // Partial retries of several arrays create several tasks, which cannot share one idempotency
     // key.
     const ownKey = key && elements !== undefined ? `${key}/${task.order}` : key;
@@ -235,7 +240,7 @@ export function loadPayloads(
 }
 
 function resubmit(
-  { taskStore, submit, caller, leases }: RetryDeps,
+  { taskStore, submit, caller, leases, clock }: RetryDeps,
   task: Task,
   options: RetryOptions,
   payloads: Payloads,
@@ -271,6 +276,8 @@ function resubmit(
     });
   }
   const { priority, priorityMax } = inheritPriority(caller, task, changes);
+  requireKnownDependencies(taskStore, task, array && getArrayIndices(array));
+  const beginAtMs = requireArrayDependencies(taskStore, task, clock.wallMs());
   return submit('retry', {
     owner: task.owner,
     priorityMax,
@@ -279,7 +286,7 @@ function resubmit(
         ...request,
         priority,
         held: undefined,
-        beginAtMs: undefined,
+        beginAtMs,
         deadlineAtMs: undefined,
         array,
         dependsOn: remapDependencies(taskStore, task, array),
@@ -369,16 +376,13 @@ function remapDependencies(
   task: Task,
   array: TaskRequest['array'],
 ): Dependency[] {
-  requireKnownDependencies(taskStore, task);
-  requireArrayDependencies(taskStore, task);
   const inherited = task.element
     ? findProducers(taskStore, task.element.array).filter(
         ({ elements }) => elements !== SAME_ELEMENT,
       )
     : [];
-  return resolveConditions(taskStore, {
-    dependsOn: [...task.request.dependsOn, ...inherited],
-  }).flatMap(({ on, dependency }) => {
+  const dependsOn = [...task.request.dependsOn, ...inherited];
+  return resolveForRerun(taskStore, task, dependsOn).flatMap(({ on, dependency }) => {
     const needed = listNeededElements(dependency, array);
     // The dependency applies only to certain elements, and none of those is retried.
     if (needed === '') return [];

@@ -95,6 +95,7 @@ export function createTaskHandlers(
   };
   const createRetryDeps = (caller: Caller, refuse: (error: MesozooError) => void): RetryDeps => ({
     taskStore,
+    clock,
     leases,
     slicer: deps.slicer,
     client: deps.client,

@@ -87,3 +87,41 @@ test('an array waits for its element-wise dependency until a master brings it ba
   cluster.run(5000);
   expect([1, 2].map((index) => cluster.get(`${taskId}_${index}`).attempts)).toEqual([1, 1]);
 });
+
+const explain = (taskId: string) => cluster.ask('task.explain', { taskId });
+
+test('such an array says why it waits', () => {
+  const { taskId } = start({ when: 'failed', elements: 'same' }, { array, held: true });
+  cluster.ask('task.release', { taskId });
+  const reason = expect.stringContaining('the leading master lacks a part of the history');
+  expect(explain(taskId)).toMatchObject({ waitingFor: 'dependencies', summary: reason });
+  expect(cluster.ask('task.search', { search: 'second' })).toMatchObject({
+    rows: [{ statusText: reason }],
+  });
+});
+
+test('a bulk retry skips a task whose retry may be in the missing part, but no later one', () => {
+  cluster = new SmallCluster();
+  const history = new MemoryHistory((run) => cluster.world.clock.after(0, run));
+  const master = cluster.master('m1', { history, retention: { count: 0 } });
+  cluster.lead(master);
+  const submitAndKill = (name: string, request: Partial<SubmitInput> = {}) => {
+    const taskId = cluster.submit({ name, held: true, ...request });
+    return () => cluster.ask('task.kill', { taskId }).taskId as string;
+  };
+  const kill = submitAndKill('job', { artifacts: ['out'] });
+  // A task that needs the artifacts keeps the first run in the tree, while its retry is archived.
+  const taskId = kill();
+  cluster.submit({ name: 'user', held: true, dependsOn: [{ taskId, when: 'ended' }] });
+  const retried = cluster.ask('task.retry', { taskId }).taskId as string;
+  cluster.ask('task.kill', { taskId: retried });
+  cluster.world.runUntil(() => cluster.stateInTree(retried) === undefined);
+  cluster.failOver(master);
+  const later = submitAndKill('job')();
+  const reply = cluster.ask('task.bulk', { do: 'retry', name: 'job' });
+  expect(reply).toMatchObject({
+    count: 1,
+    skipped: { count: 1, reason: expect.stringContaining('lacks a part of the history') },
+  });
+  expect(cluster.get((reply.taskIds as string[])[0]!).request.labels?.retryOf).toBe(later);
+});

@@ -3,7 +3,7 @@
 import type { CommitSlicer, WeightedSteps } from '#actors/core/commit-slicer.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import { normalizeDependencies, SAME_ELEMENT } from '#protocol/tasks/task-request.ts';
-import { type Condition, evaluateAll } from '../model/condition.ts';
+import { type Condition, evaluateAll, getEndOfDelaysMs } from '../model/condition.ts';
 import { recordChanges } from '../model/request.ts';
 import type { Task, TransitionDetails } from '../model/task.ts';
 import type { TaskTransitions } from '../model/transitions.ts';
@@ -111,12 +111,8 @@ export class DependencyTracker {
   /** The delays of the satisfied dependencies become the task's begin time. */
   private unblock(task: Task, details: TransitionDetails): void {
     const { dependsOnAny, beginAtMs = 0 } = task.request;
-    const conditions = this.pinned.get(task);
-    if (conditions?.some(({ dependency }) => dependency.delaySeconds)) {
-      const times = evaluateAll(conditions).met.map((one) => one.getReadyAtMs(details.atMs));
-      const readyAtMs = Math.ceil(dependsOnAny ? Math.min(...times) : Math.max(...times));
-      if (readyAtMs > beginAtMs) task.request = recordChanges(task, { beginAtMs: readyAtMs });
-    }
+    const readyAtMs = getEndOfDelaysMs(this.pinned.get(task) ?? [], dependsOnAny, details.atMs);
+    if (readyAtMs > beginAtMs) task.request = recordChanges(task, { beginAtMs: readyAtMs });
     this.deps.lifecycle.unblock(task, details);
   }
 

@@ -122,6 +122,9 @@ export class TaskLifecycle implements TaskTransitions {
     const hasRun = before.isActive && event !== 'ATTEMPT_REFUSED' && task.attempt !== undefined;
     const isRestart = hasRun && !next.isActive && !next.isFinal;
     if (isRestart) task.restarts = (task.restarts ?? 0) + 1;
+    const wasUnblocked = before.value === 'held' || before.value === 'scheduled';
+    if (next.isFinal && wasUnblocked && task.request.dependsOn.length > 0)
+      task.endedUnblocked = true;
     this.countRequeue(task, before, event, details);
     if (next.state !== before.state || task.history.length === 0) {
       this.recordState(task, withCause(task, before, details, this.deps.clock));
@@ -166,7 +169,7 @@ export class TaskLifecycle implements TaskTransitions {
     task.requeues &&= { causes: task.requeues.causes };
     if (task.attempt !== undefined) recordRequeue(task, details);
     task.openDependencies = 0;
-    task.failedOn = task.hadSecondTry = undefined;
+    task.failedOn = task.hadSecondTry = task.endedUnblocked = undefined;
     task.restarts = (task.restarts ?? 0) + 1;
     this.leases.track(task);
     taskStore.reopened(task, before.state);

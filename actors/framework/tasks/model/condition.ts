@@ -97,3 +97,14 @@ export function evaluateAll(conditions: readonly Condition[], isAny = false) {
   const precedence = isAny ? (['met', 'open', 'never'] as const) : (['never', 'open'] as const);
   return { verdict: precedence.find((name) => groups[name].length > 0) ?? 'met', ...groups };
 }
+
+/** For conditions whose verdict is `met`: when their delays are over, or 0 if none has a delay. */
+export function getEndOfDelaysMs(
+  conditions: readonly Condition[],
+  isAny: boolean | undefined,
+  nowMs: number,
+): number {
+  if (!conditions.some(({ dependency }) => dependency.delaySeconds)) return 0;
+  const times = evaluateAll(conditions).met.map((one) => one.getReadyAtMs(nowMs));
+  return Math.ceil(isAny ? Math.min(...times) : Math.max(...times));
+}

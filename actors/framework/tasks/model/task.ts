@@ -56,6 +56,11 @@ export interface StoredTaskFields {
   failedOn?: string | undefined;
   /** A failed attempt has been repeated without using a retry: see lifecycle/second-tries.ts. */
   hadSecondTry?: true | undefined;
+  /**
+   * The task had met its dependencies, and ended while it was held or before its begin time. Its
+   * history cannot tell, because both count as TASK_BLOCKED.
+   */
+  endedUnblocked?: true | undefined;
   /** An attempt on lent cpus has run out of time or memory, so the task borrows none again. */
   needsOwnCpus?: true | undefined;
   /**

@@ -2,6 +2,7 @@ import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { Requirement } from '#protocol/resources/constraints.ts';
 import { containerConstraints } from '#protocol/tasks/spec/container-request.ts';
@@ -17,7 +18,7 @@ import { formatChecks } from '../model/checks.ts';
 import { describeRequeueLimit, findRequeue } from '../model/requeues.ts';
 import { hasBorrowed } from '../model/revocable.ts';
 import { getSubmittedTask, isNonRetryable, type Task } from '../model/task.ts';
-import { summarizeDependencies } from '../store/dependencies.ts';
+import { createRunnableFilter, summarizeDependencies } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { mayControlTask } from './authorization.ts';
 
@@ -167,26 +168,42 @@ function explainArray(deps: ExplainDeps, array: Task): ExplainReply {
   const next = findNextElement(array);
   if (array.array!.held)
     return { ...common, summary: `${counts}; ${describeHold(array)}`, waitingFor: 'release' };
-  // No created element waits, for example because as many run as `atOnce` allows.
-  if (next === undefined) return { ...common, summary: counts, waitingFor: 'end' };
+  if (next === undefined) {
+    const { summary, waitingFor } = explainUncreated(deps.taskStore, array);
+    return { ...common, summary: summary === '' ? counts : `${counts}; ${summary}`, waitingFor };
+  }
   const { taskId, state, summary, ...reply } = explainTask({ ...deps, uses: undefined }, next);
   return { ...reply, ...common, summary: `${counts}; next element: ${summary}` };
 }
 
+/** Says why an array creates no further elements. The summary is empty if there is no reason. */
+export function explainUncreated(taskStore: TaskStore, { request, array }: Task): Explanation {
+  if (toArrayView(array!).waiting === 0) return { summary: '', waitingFor: 'end' };
+  try {
+    createRunnableFilter(taskStore, request);
+  } catch (error) {
+    if (!(error instanceof MesozooError)) throw error;
+    const summary = `it cannot look up the array that it depends on: ${error.message}`;
+    return { summary, waitingFor: 'dependencies' };
+  }
+  const { atOnce } = request.array!;
+  return { summary: atOnce === undefined ? '' : `it runs ${atOnce} at a time`, waitingFor: 'end' };
+}
+
 /**
  * Returns the element whose wait explains the array's. A parked element is held, or was created
- * ahead of its turn, and requests no resources. It is chosen only if no other element waits.
+ * ahead of its turn, and requests no resources. It is chosen only if no other element waits. One
+ * that has run and is not queued again, as in its retry delay, comes last.
  */
 export function findNextElement({ array }: Task): Task | undefined {
   const { live, parked } = array!;
   const areAllParked = toArrayView(array!).waiting <= parked.size;
-  return live
-    .values()
-    .find(
-      (element) =>
-        (element.attempts === 0 || element.chart.value === 'queued') &&
-        (areAllParked || !parked.has(element)),
-    );
+  const find = (isWaiting: (element: Task) => boolean) =>
+    live.values().find((element) => isWaiting(element) && (areAllParked || !parked.has(element)));
+  return (
+    find(({ attempts, chart }) => attempts === 0 || chart.value === 'queued') ??
+    find(({ chart }) => !chart.isActive)
+  );
 }
 
 /**

@@ -10,7 +10,12 @@ import { toArrayView } from '../model/array-progress.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { mayControlTask } from '../queries/authorization.ts';
 import { getExpectedStartMs } from '../queries/expected-start.ts';
-import { describeHold, type ExplainDeps, explainTask } from '../queries/explain.ts';
+import {
+  describeHold,
+  type ExplainDeps,
+  explainTask,
+  explainUncreated,
+} from '../queries/explain.ts';
 import { toColumns } from '../store/filter.ts';
 
 /** Each explanation examines all agents. */
@@ -77,10 +82,7 @@ export class RowBuilder {
         : 'its begin time has not been reached';
     for (const element of array.array!.live.values())
       if (!element.chart.isActive) return this.describeStatus(element);
-    const atOnce = array.request.array!.atOnce;
-    return atOnce !== undefined && toArrayView(array.array!).waiting > 0
-      ? `it runs ${atOnce} at a time`
-      : '';
+    return explainUncreated(this.deps.taskStore, array).summary;
   }
 
   private explainQueued(task: Task): string {

@@ -10,7 +10,7 @@ import {
 } from '#protocol/tasks/task-request.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { ExplainReply } from '#protocol/tasks/task-views.ts';
-import { Condition, evaluateAll } from '../model/condition.ts';
+import { Condition, evaluateAll, getEndOfDelaysMs } from '../model/condition.ts';
 import { listElementWise } from '../model/request.ts';
 import type { Task } from '../model/task.ts';
 import type { TaskStore } from './task-store.ts';
@@ -28,42 +28,93 @@ export function resolveConditions(
   });
 }
 
+/** Bounds a turn: each of these elements may have to be read from the history. */
+const ELEMENTS_READ_MAX = 1000;
+
 /**
  * Guards another run of a task, or of an array's element, which would skip the dependencies that
- * the leader does not find. Throws as `findStrictly`, and NO_DEPENDENCY if one that is gone may
- * have ended in the wrong state.
+ * the leader does not find. `indices` are the elements of an array that are to run. Throws as
+ * `findStrictly`, and NO_DEPENDENCY if one that is gone may have ended in the wrong state.
  */
-export function requireKnownDependencies(taskStore: TaskStore, task: Task): void {
-  for (const { taskId, when, elements } of normalizeDependencies(task.request)) {
-    if (taskStore.findStrictly(taskId) || when === 'ended' || when === 'started') continue;
-    if (elements === SAME_ELEMENT || hasEndedWhileBlocked(task))
+export function requireKnownDependencies(
+  taskStore: TaskStore,
+  task: Task,
+  indices?: Iterable<number>,
+): void {
+  const all = normalizeDependencies(task.request);
+  const gone = all.filter(({ taskId }) => !taskStore.findStrictly(taskId));
+  // Without one of several alternatives, the task only has fewer ways to start.
+  const hasAlternative = task.request.dependsOnAny && gone.length < all.length;
+  for (const { taskId, when, elements } of gone) {
+    if (hasAlternative || when === 'ended' || when === 'started') continue;
+    const wasMet =
+      elements === SAME_ELEMENT
+        ? indices !== undefined && wereElementsUnblocked(taskStore, task, indices)
+        : !hasEndedWhileBlocked(task);
+    if (!wasMet)
       throw new MesozooError(
         'NO_DEPENDENCY',
         `task ${task.id} depends on ${taskId}, which is no longer in the history: submit a new task`,
       );
   }
-  if (task.element && task.attempts === 0) requireKnownDependencies(taskStore, task.element.array);
+  // An element's own request has its part of the element-wise dependencies, so no others count.
+  if (task.element && task.attempts === 0)
+    requireKnownDependencies(taskStore, task.element.array, []);
+}
+
+function wereElementsUnblocked(taskStore: TaskStore, array: Task, indices: Iterable<number>) {
+  let count = 0;
+  for (const index of indices) {
+    const element = taskStore.findStrictly(`${array.id}_${index}`);
+    if (!element || hasEndedWhileBlocked(element) || ++count > ELEMENTS_READ_MAX) return false;
+  }
+  return true;
 }
 
 /**
  * A task that got past the blocked state had its dependencies met. One that ended while it was
  * blocked proves nothing about them, and its retry must not run as if they had been.
  */
-function hasEndedWhileBlocked({ chart, history, reason }: Task): boolean {
-  if (!chart.isFinal) return false;
+function hasEndedWhileBlocked({ chart, history, reason, endedUnblocked }: Task): boolean {
+  if (!chart.isFinal || endedUnblocked) return false;
   const last = history.findLast(({ state }) => !isFinal(state) && state !== 'TASK_KILLING');
   return !last || last.state === 'TASK_BLOCKED' || reason === 'REASON_DEPENDENCY_FAILED';
 }
 
-/** Throws BAD_REQUEST for an element that never ran, unless its array's dependencies are met. */
-export function requireArrayDependencies(taskStore: TaskStore, { element, attempts }: Task): void {
-  if (element === undefined || attempts > 0) return;
+/**
+ * Like `resolveConditions`. If the task has met one of its alternatives, and one is gone, the new run
+ * must not wait for the others, or fail with them.
+ */
+export function resolveForRerun(
+  taskStore: TaskStore,
+  task: Task,
+  dependsOn = task.request.dependsOn,
+): Condition[] {
+  const conditions = resolveConditions(taskStore, { dependsOn });
+  if (!task.request.dependsOnAny || conditions.length === dependsOn.length) return conditions;
+  const hasMetOne = task.chart.value !== 'blocked' && !hasEndedWhileBlocked(task);
+  return hasMetOne ? evaluateAll(conditions).met : conditions;
+}
+
+/**
+ * Throws BAD_REQUEST for an element that never ran, unless its array's dependencies are met. Returns
+ * the end of their delays, if that lies ahead.
+ */
+export function requireArrayDependencies(
+  taskStore: TaskStore,
+  { element, attempts }: Task,
+  nowMs: number,
+): number | undefined {
+  if (element === undefined || attempts > 0) return undefined;
   const { id, request } = element.array;
-  if (evaluateAll(resolveConditions(taskStore, request), request.dependsOnAny).verdict !== 'met')
+  const conditions = resolveForRerun(taskStore, element.array);
+  if (evaluateAll(conditions, request.dependsOnAny).verdict !== 'met')
     throw new MesozooError(
       'BAD_REQUEST',
       `the dependencies of the array ${id} are not met: wait for them, or retry the array`,
     );
+  const readyAtMs = getEndOfDelaysMs(conditions, request.dependsOnAny, nowMs);
+  return readyAtMs > nowMs ? readyAtMs : undefined;
 }
 
 /** The maximum number of elements in all dependencies of one request. */

@@ -61,6 +61,8 @@ export class TaskStore {
   archived: ArchivedTasks | undefined;
   /** Throws UNAVAILABLE or NO_HISTORY if the leader lacks a part of the history. */
   requireCompleteHistory: (() => void) | undefined;
+  /** Earlier leaders have archived no task above this number, so a missing part has none either. */
+  archivedEarlierUpTo = 0;
 
   constructor(getHolder: (owner: string) => Holder) {
     this.liveLimit = new LiveTaskLimit(getHolder);
@@ -165,6 +167,7 @@ export class TaskStore {
    * a restore or a recovery the history may be ahead of it.
    */
   skipNumbers(upTo: number): void {
+    this.archivedEarlierUpTo = upTo;
     this.lastNumber = Math.max(this.lastNumber, upTo, this.archived?.findLastNumber() ?? 0);
   }
 
