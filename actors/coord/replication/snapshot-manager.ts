@@ -54,6 +54,12 @@ const OPERATION_BYTES = 1024;
 /** Below this write rate the member is not considered under load. */
 const QUIET_BYTES_PER_SECOND = 1024 * 1024;
 
+/**
+ * Every slot since the last snapshot takes memory. A small cluster needs years to reach the other
+ * thresholds, and would grow all that time. A wrong clock only costs one snapshot.
+ */
+const SNAPSHOT_AGE_MS_MAX = 7 * 86_400_000;
+
 /** A complete snapshot on disk. */
 export interface SavedSnapshot {
   readonly zxid: Zxid;
@@ -70,6 +76,8 @@ export class SnapshotManager {
   private lastBytes: number;
   private lastZxid: Zxid;
   private logBytesAtLastSnapshot = 0;
+  /** The wall-clock time of the last snapshot, or else of the start. */
+  private lastAtMs: number;
   /** Whether the write rate of the last second or so was low. */
   private isQuiet = true;
   private measuredAtMs: number;
@@ -82,6 +90,7 @@ export class SnapshotManager {
     this.lastSlot = deps.snapshotSlot;
     this.lastZxid = deps.snapshotZxid;
     this.lastBytes = deps.snapshotBytes;
+    this.lastAtMs = deps.clock.wallMs();
   }
 
   /**
@@ -106,7 +115,7 @@ export class SnapshotManager {
 
   /** `factor` multiplies the thresholds. */
   private isDue(state: ZnodeState, factor: number): boolean {
-    const { limits, log } = this.deps;
+    const { limits, log, clock } = this.deps;
     const bytes = log.bytesAppended - this.logBytesAtLastSnapshot;
     // A multi has one zxid, however many operations it contains.
     const operations = Math.max(state.zxid - this.lastZxid, bytes / OPERATION_BYTES);
@@ -118,7 +127,8 @@ export class SnapshotManager {
     return (
       operations >= factor * operationsThreshold ||
       bytes >= factor * bytesThreshold ||
-      state.slot - this.lastSlot >= limits.snapshotSlots
+      state.slot - this.lastSlot >= limits.snapshotSlots ||
+      Math.abs(clock.wallMs() - this.lastAtMs) >= SNAPSHOT_AGE_MS_MAX
     );
   }
 
@@ -139,6 +149,7 @@ export class SnapshotManager {
   private startSnapshot(state: ZnodeState): void {
     const { storage, clock, log, paxos, logger } = this.deps;
     this.logBytesAtLastSnapshot = log.bytesAppended;
+    this.lastAtMs = clock.wallMs();
     this.lastSlot = state.slot;
     const { zxid } = state;
     this.lastZxid = zxid;
