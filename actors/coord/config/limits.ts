@@ -10,7 +10,7 @@ export interface CoordLimits {
   /**
    * A snapshot is taken after this many slots, or operations (at least half the number of znodes),
    * or bytes of log (at least half the size of the last snapshot). Under load the thresholds for
-   * operations and bytes are four times as high.
+   * operations and bytes are four times as high. One is also taken after a week.
    */
   readonly snapshotSlots: number;
   readonly snapshotOperations: number;

@@ -19,7 +19,8 @@ class ManualClock implements Clock {
   nowMs = 0;
   monotonicMs = () => this.nowMs;
   uptimeMs = () => this.nowMs;
-  wallMs = () => 5_000;
+  wallTimeMs = 5_000;
+  wallMs = () => this.wallTimeMs;
 
   readonly delaysMs: number[] = [];
 
@@ -146,6 +147,19 @@ describe('a snapshot of another member', () => {
     expect(manager.lastSaved).toBeUndefined();
     for (let steps = 0; manager.lastSaved === undefined && steps < 100; steps++) step();
     expect(manager.lastSaved).toEqual({ zxid: state.zxid, savedAtMs: 5_000 });
+  });
+
+  it.each([7, -7])('is taken after %i days, however little was written', (days) => {
+    const { manager, clock, storage, step } = createManager();
+    const listAfter = (passedDays: number, at: number) => {
+      clock.wallTimeMs += passedDays * 86_400_000;
+      manager.snapshotIfDue(stateAt(at));
+      for (let steps = 0; steps < 100; steps++) step();
+      return listSnapshots(storage).map((file) => file.slot);
+    };
+    expect(listAfter(days * 0.9, 1)).toEqual([]);
+    expect(listAfter(days * 0.2, 2)).toEqual([2]);
+    expect(listAfter(days * 0.9, 3)).toEqual([2]);
   });
 
   it('that is due at a start is taken at the end of the replay', () => {

@@ -12,7 +12,7 @@ export type Sample = Record<string, number>;
  * apart, so one leaked file a day, or one znode for each user, exceeds it.
  */
 const TOLERANCES: Readonly<Record<string, number>> = {
-  // Bounded tables still fill under this small load: the audit log, and a coord's index of its log.
+  // Bounded tables still fill under this small load: the audit log, and the tail of a coord's log.
   'live MiB': 2,
   znodes: 20,
   'tree KiB': 32,
