@@ -28,6 +28,8 @@ export type RequestOf<Name extends TaskRequestName> = z.input<(typeof taskReques
 export type ReplyOf<Name extends TaskRequestName> = TaskReplies[Name];
 
 export interface SubmitOptions extends Abortable {
+  /** Runs the task in this process's directory and environment, as `mesozoo submit` does. */
+  readonly here?: boolean | undefined;
   /** W3C trace context for the task and its events, as a propagator injects it. Ignored if invalid. */
   readonly traceparent?: string | undefined;
   readonly tracestate?: string | undefined;

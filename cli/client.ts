@@ -41,6 +41,11 @@ import { DEFAULT_URL, resolveAddress } from './core/config/address.ts';
 import { followEnds, readEnds } from './tasks/ends.ts';
 import { followEvents, readOutput } from './tasks/follow.ts';
 import { listTaskPages } from './tasks/lookup.ts';
+import {
+  createSubmitEnvironment,
+  getWorkingDirectory,
+  type SubmitEnvironment,
+} from './tasks/options/submit-environment.ts';
 import { killUnlessEnded, SUBMIT, submitTask, waitForResults } from './tasks/requests.ts';
 import { watchTaskEvents } from './tasks/stream.ts';
 
@@ -90,9 +95,18 @@ class TaskClient implements Client {
     void connection.loginRevoked?.then((error) => this.failCalls(error));
   }
 
-  submit(request: SubmitInput, { signal, traceparent, tracestate }: SubmitOptions = {}) {
+  async submit(
+    request: SubmitInput,
+    { here, signal, traceparent, tracestate }: SubmitOptions = {},
+  ) {
     const options = { ...SUBMIT, trace: parseTraceContext(traceparent, tracestate) };
-    return this.write((connection) => submitTask(connection, request, options), signal);
+    const environment = here ? inheritEnvironment(options.trace !== undefined) : undefined;
+    try {
+      const complete = environment?.apply(request) ?? request;
+      return await this.write((connection) => submitTask(connection, complete, options), signal);
+    } finally {
+      environment?.cleanUp();
+    }
   }
 
   get(task: TaskReference, { signal }: Abortable = {}) {
@@ -303,6 +317,21 @@ class TaskClient implements Client {
       }
     })();
   }
+}
+
+function inheritEnvironment(hasTrace: boolean): SubmitEnvironment {
+  // An inherited TRACEPARENT would override the one that the caller has given.
+  const env = {
+    ...process.env,
+    ...(hasTrace && { TRACEPARENT: undefined, TRACESTATE: undefined }),
+  };
+  const workingDirectory = () => getWorkingDirectory(process);
+  // The process's signals belong to the application.
+  const onInterrupt = () => ({ stop: () => undefined });
+  return createSubmitEnvironment(
+    { env, stderr: process.stderr, workingDirectory, onInterrupt },
+    {},
+  );
 }
 
 function toTaskId(task: TaskReference): string {

@@ -30,6 +30,7 @@ export interface SubmitEnvironmentOptions {
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
+type SubmitPlatform = Pick<Platform, 'env' | 'stderr' | 'workingDirectory' | 'onInterrupt'>;
 type File = NonNullable<SubmitInput['files']>[number];
 
 export interface SubmitEnvironment {
@@ -50,7 +51,7 @@ export interface SubmitEnvironment {
  * a test's fake platform has no `workingDirectory`.
  */
 export function createSubmitEnvironment(
-  platform: Platform,
+  platform: SubmitPlatform,
   options: SubmitEnvironmentOptions,
 ): SubmitEnvironment {
   const workingDirectory = platform.workingDirectory?.();
@@ -146,7 +147,7 @@ interface MarkerFile {
  * Creates a marker file, by which an agent proves that it sees the same directory. For a read-only
  * directory, the marker is its inode number and timestamps instead.
  */
-function createMarkerFile(directory: string, platform: Platform): MarkerFile {
+function createMarkerFile(directory: string, platform: SubmitPlatform): MarkerFile {
   const name = `.mesozoo-${Buffer.from(readRandomBytes(16)).toString('hex')}`;
   const path = join(directory, name);
   try {
