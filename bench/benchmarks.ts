@@ -79,6 +79,11 @@ export const benchmarks: readonly Benchmark[] = [
     measures: 'the overhead of a task, beside other schedulers',
   },
   {
+    name: 'python',
+    file: 'python/main.ts',
+    measures: "Python's executor, beside submitit on Slurm and HyperQueue",
+  },
+  {
     name: 'commands',
     file: 'commands/main.ts',
     measures: 'ps, squeue and submit with short and long queues, beside the previous release',
