@@ -2,7 +2,7 @@
  * Runs before `npm pack` and builds the bundles and the client's types in dist/. An installed package needs them: it has
  * no bundler, and Node strips no types inside node_modules.
  */
-import { copyFileSync, existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { COMMIT_FILE, readCommit } from '../runtime/process/commit.ts';
@@ -14,10 +14,6 @@ const dist = join(root, 'dist');
 rmSync(dist, { recursive: true, force: true });
 await Promise.all([emitClientTypes(), bundleAll(dist)]);
 writeFileSync(join(root, COMMIT_FILE), readCommit(root) ?? '');
-// npm leaves links out of a package. The script `postpack` restores this one.
-const link = join(root, 'examples/python/mesozoo.py');
-rmSync(link, { force: true });
-copyFileSync(join(root, 'integrations/python/mesozoo/__init__.py'), link);
 
 async function emitClientTypes(): Promise<void> {
   // A clone that only runs a cluster has no compiler, but packs itself for the hosts that join.

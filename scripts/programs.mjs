@@ -10,6 +10,7 @@ export const programs = {
   generate: {
     docs: 'scripts/write-reference.ts',
     charts: 'machines/tools/charts.ts',
+    python: 'scripts/python-types/main.ts',
     screenshots: 'tests/screenshots.ts',
   },
   record: {

@@ -190,7 +190,7 @@ it("mesozoo/testing serves Vitest's parallel workers, and cleans up after a kill
 
 it('the package has the Python module at both of its paths', () => {
   const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
-  const source = 'integrations/python/mesozoo/__init__.py';
-  for (const path of [source, 'examples/python/mesozoo.py'])
-    expect(read(project, 'node_modules/mesozoo', path)).toBe(read(root, source));
+  const paths = ['integrations/python/mesozoo/_executor/runner.py', 'examples/python/mesozoo.py'];
+  for (const path of paths)
+    expect(read(project, 'node_modules/mesozoo', path)).toBe(read(root, path));
 });

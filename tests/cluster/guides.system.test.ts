@@ -1,10 +1,10 @@
 /**
  * Runs the examples of the task guides on a real cluster, and compares their output with the output
- * in the guide ("…" matches text that varies between runs). The Python and Go clients are not
- * installed on every host, so those examples are checked against the API schemas: every subject and
- * field that they use must exist.
+ * in the guide ("…" matches text that varies between runs). Go's client is not installed on every
+ * host, so its example is checked against the API schemas: every subject and field that it uses must
+ * exist. tests/python/ runs the examples of Python.
  */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import {
   chmodSync,
   mkdirSync,
@@ -48,15 +48,12 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-/**
- * Appends its reference page to the NATS guide, because that has further examples. Leaves out the
- * example of the Python module, which python.system.test.ts runs.
- */
+/** Appends its reference page to the NATS guide, because that has further examples. */
 function readGuide(name: string): string {
   const text = readFileSync(join(root, 'docs', 'guides', name), 'utf8');
   if (name === 'publish-tasks.md')
     return text + readFileSync(join(root, 'docs/reference/tasks/nats.md'), 'utf8');
-  return name === 'publish-tasks-python.md' ? text.split('\n## With NATS alone\n')[1]! : text;
+  return text;
 }
 
 function extractCodeBlocks(text: string, language: string): string[] {
@@ -187,20 +184,6 @@ kill() {
     const script = `${extractLoginLine(text)}exec '${process.execPath}' tasks.mjs`;
     expectGuideOutput(await run('sh', ['-c', script]), text);
   }, 180_000);
-
-  it('the Python example compiles', () => {
-    const code = extractCodeBlocks(readGuide('publish-tasks-python.md'), 'python').join('\n\n');
-    writeFileSync(join(directory, 'tasks.py'), code);
-    const compiled = spawnSync('python3', ['-m', 'py_compile', 'tasks.py'], {
-      cwd: directory,
-      encoding: 'utf8',
-    });
-    // Without Python, only the schema checks below apply.
-    const isPythonMissing =
-      (compiled.error as NodeJS.ErrnoException | undefined)?.code === 'ENOENT';
-    expect(isPythonMissing ? 0 : compiled.status, compiled.stderr).toBe(0);
-    expect(code).toMatch(/^asyncio\.run\(main\(\)\)$/m);
-  });
 });
 
 it("the first commands of the guide to Mesos' API work as written", async () => {
@@ -210,23 +193,20 @@ it("the first commands of the guide to Mesos' API work as written", async () => 
   expect(lines.join()).toMatch(/"slaves":.*"get_agents":/);
 });
 
-describe.each(['publish-tasks.md', 'publish-tasks-python.md', 'publish-tasks-go.md'])(
-  '%s',
-  (name) => {
-    it('uses only existing subjects', () => {
-      const patterns = subjectTable.map(({ pattern }) => pattern.split('.'));
-      const subjects = [
-        ...readGuide(name).matchAll(/\bmz\.((?:task|znode|session)\.[a-z.]*[a-z])/g),
-      ].map(([, subject]) => subject!.split('.'));
-      expect(subjects.length).toBeGreaterThan(10);
-      for (const subject of subjects)
-        expect(
-          patterns.some((pattern) => subject.every((token, index) => pattern[index] === token)),
-          subject.join('.'),
-        ).toBe(true);
-    });
-  },
-);
+describe.each(['publish-tasks.md', 'publish-tasks-go.md'])('%s', (name) => {
+  it('uses only existing subjects', () => {
+    const patterns = subjectTable.map(({ pattern }) => pattern.split('.'));
+    const subjects = [
+      ...readGuide(name).matchAll(/\bmz\.((?:task|znode|session)\.[a-z.]*[a-z])/g),
+    ].map(([, subject]) => subject!.split('.'));
+    expect(subjects.length).toBeGreaterThan(10);
+    for (const subject of subjects)
+      expect(
+        patterns.some((pattern) => subject.every((token, index) => pattern[index] === token)),
+        subject.join('.'),
+      ).toBe(true);
+  });
+});
 
 /**
  * Returns the text between the bracket at `from` and its closing bracket, without nested brackets.
@@ -244,7 +224,6 @@ function extractBracketContent(text: string, from: number): string {
 }
 
 describe.each([
-  ['publish-tasks-python.md', 'python', /\bask\((?=\s*nc,\s*"mz\.task\.(\w+)")/g, /\b(\w+)=/g],
   ['publish-tasks-go.md', 'go', /"mz\.task\.(\w+)", object\{/g, /"(\w+)":/g],
 ] as const)('%s', (name, language, call, field) => {
   it('uses only existing request fields, except in the error example', () => {

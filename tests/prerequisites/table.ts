@@ -13,6 +13,7 @@ import { findBrowser } from '../support/browser.ts';
 import { ensureCondaProgram, explainMissingProgram } from '../support/conda.ts';
 import { findGo } from '../support/go.ts';
 import {
+  ensureNotebookPackages,
   ensurePythonModule,
   ensureStackPackages,
   findPython,
@@ -183,6 +184,7 @@ const table = {
       'tests/hosts/',
       'tests/workloads/mpi/two-hosts.',
       'tests/nats-sizes.',
+      'tests/python/',
       'tests/operations/rotation/rotation.w',
     ],
     explainMissing: explainMissingGo,
@@ -418,15 +420,19 @@ const table = {
   },
   'Python module': {
     suites: [
-      'tests/cluster/python.',
+      'tests/client/alike/',
       'tests/existing-nats/logins.',
       'tests/cluster/logins.',
-      'tests/hosts/lab/trust.',
       'tests/operations/upgrade/logins.',
       'tests/operations/rotation/rotation.w',
     ],
     packages: virtualenv,
-    download: ['nats-py from PyPI', ensurePythonModule],
+    download: ['nats-py and cloudpickle from PyPI', ensurePythonModule],
+  },
+  Jupyter: {
+    suites: ['tests/python/', 'tests/hosts/lab/python/'],
+    packages: { 'python3-venv': '/usr/lib/python3*/ensurepip' },
+    download: ['Jupyter, matplotlib, mypy and pyright from PyPI', ensureNotebookPackages],
   },
   "Mesos' clients": {
     suites: ['tests/mesos/clients/'],
@@ -459,7 +465,8 @@ const table = {
   'npm package': {
     suites: [
       ...HOST_SUITES,
-      'tests/client/',
+      'tests/client/package.',
+      'tests/client/results.',
       'tests/cluster/join-leave.',
       'tests/cluster/leave-volumes.',
       'tests/operations/',

@@ -3,7 +3,7 @@
  * requirements change.
  */
 import { execFile, spawnSync } from 'node:child_process';
-import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
@@ -37,6 +37,23 @@ export async function ensureVirtualenv(
 export function ensurePythonModule(): Promise<string> {
   const requirements = resolve(import.meta.dirname, '../../examples/python/requirements.txt');
   return ensureVirtualenv('python-module', requirements);
+}
+
+const NOTEBOOK_REQUIREMENTS = resolve(import.meta.dirname, '../python/requirements.txt');
+
+/**
+ * Returns the bin directory of a virtualenv with Jupyter and the type checkers, and a directory
+ * with their wheels, for hosts that cannot reach PyPI.
+ */
+export async function ensureNotebookPackages(): Promise<{ bin: string; wheels: string }> {
+  const bin = await ensureVirtualenv('python-notebook', NOTEBOOK_REQUIREMENTS, '/usr/bin/python3');
+  const wheels = join(bin, '../wheels');
+  if (!existsSync(wheels)) {
+    const download = ['download', '--quiet', '--no-deps', '-r', NOTEBOOK_REQUIREMENTS];
+    await run(join(bin, 'python'), ['-m', 'pip', ...download, '--dest', `${wheels}.part`]);
+    renameSync(`${wheels}.part`, wheels);
+  }
+  return { bin, wheels };
 }
 
 /** Returns a directory for `PYTHONPATH` with the packages that examples/stack needs. */

@@ -1,9 +1,6 @@
 /** Logins, messages and `doctor` on joined hosts. The tests build on each other. */
-import { cpSync, globSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { HostReplies } from '#protocol/cluster/host-api.ts';
-import { ensurePythonModule } from '#tests/support/python.ts';
 import { type Account, GROUP_ID } from './accounts.ts';
 import { DATA, type LabHost } from './host.ts';
 import { Lab } from './lab.ts';
@@ -62,20 +59,6 @@ test('colleagues and their jobs submit on a trusted host', async () => {
   await head.runOk(`sbatch ${SMALL} -W -w desk -o first --wrap ${quote(job)}`, 'ada');
   await expect.poll(() => head.runOk('cat next', 'ada'), patiently).toBe('ada');
   expect(await desk.runOk('mesozoo doctor')).toContain('its agent is registered');
-});
-
-test('the Python module logs in there too', async () => {
-  const [nats] = globSync(join(await ensurePythonModule(), '../lib/*/site-packages/nats'));
-  const module = join(import.meta.dirname, '../../../integrations/python/mesozoo');
-  cpSync(nats!, join(lab.outside, 'nats'), { recursive: true });
-  cpSync(module, join(lab.outside, 'mesozoo'), { recursive: true });
-  const program = `import asyncio, mesozoo
-async def main():
-    async with mesozoo.connect() as cluster:
-        await cluster.submit(command="true", name="python")
-asyncio.run(main())`;
-  await desk.runOk(`PYTHONPATH=/mnt python3 -c ${quote(program)}`, 'bob');
-  expect(await head.runOk('sacct -nXP -u bob -o JobName')).toBe('python');
 });
 
 test('a command outlasts a rotation of the secrets', async () => {

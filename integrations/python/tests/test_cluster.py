@@ -1,15 +1,17 @@
-"""Against the cluster at MESOZOO_NATS: `python3 -m unittest` in this directory."""
+"""The asynchronous client."""
 
 import asyncio
 import contextlib
+import gc
 import json
 import os
 import tempfile
 import unittest
+from itertools import chain, repeat
 from pathlib import Path
 from unittest import mock
 
-from nats.errors import ConnectionClosedError, MaxPayloadError
+from nats.errors import ConnectionClosedError
 from nats.errors import TimeoutError as NatsTimeoutError
 
 import mesozoo
@@ -111,12 +113,40 @@ class ClusterTest(unittest.IsolatedAsyncioTestCase):
         self.assertTrue(caught.exception.definite)
 
     async def test_unknown_outcome(self) -> None:
-        cluster = mesozoo.Cluster(self.cluster.connection, retry_seconds=600)
-        for failure in (MaxPayloadError(), ConnectionClosedError(), asyncio.CancelledError()):
-            send = mock.AsyncMock(side_effect=[NatsTimeoutError(), failure])
+        cluster = mesozoo.Cluster(self.cluster.connection, retry_seconds=1)
+        for failure in (ConnectionClosedError(), asyncio.CancelledError()):
+            send = mock.AsyncMock(side_effect=chain([NatsTimeoutError()], repeat(failure)))
             with mock.patch.object(cluster.connection, "request", send):
                 with self.assertRaises((mesozoo.MesozooError, type(failure))) as caught:
                     await cluster.submit(name="lost", command="true")
             key = json.loads(send.call_args.args[1])["idempotencyKey"]
             self.assertIs(vars(caught.exception)["definite"], False)
             self.assertEqual(vars(caught.exception)["idempotency_key"], key)
+
+    async def test_connect_can_be_awaited_and_closed(self) -> None:
+        cluster = await mesozoo.connect()
+        gc.collect()
+        await cluster.position()
+        await cluster.close()
+        with self.assertRaisesRegex(mesozoo.MesozooError, "has been closed"):
+            await cluster.position()
+
+    async def test_a_connection_that_was_closed_for_good_is_replaced(self) -> None:
+        await self.cluster.connection.close()
+        await self.cluster.position()
+
+    async def test_a_request_that_only_its_headers_make_too_large(self) -> None:
+        connection = self.cluster.connection
+        request = {"name": "x" * (connection.max_payload - len('{"name":""}'))}
+        with self.assertRaisesRegex(mesozoo.MesozooError, "PAYLOAD_TOO_LARGE.*but NATS takes"):
+            await self.cluster.request("task.list", request, headers={"traceparent": "00"})
+        await connection.flush()
+
+    async def test_a_wait_pauses_between_its_requests(self) -> None:
+        answer = mock.AsyncMock(return_value={"ended": False, "tasks": []})
+        with mock.patch.object(self.cluster, "request", answer):
+            with mock.patch("asyncio.sleep", side_effect=[None, None, EOFError]) as sleep:
+                with self.assertRaises(EOFError):
+                    await self.cluster.wait(6)
+        self.assertEqual(answer.call_count, 3)
+        self.assertTrue(all(call.args[0] > 0 for call in sleep.call_args_list))

@@ -1,0 +1,393 @@
+"""The asynchronous client."""
+
+import asyncio
+import codecs
+import math
+import os
+import re
+import secrets
+import time
+from collections.abc import AsyncGenerator, Generator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Literal, Unpack, cast
+
+from ._connection.address import resolve_address
+from ._connection.connector import Connector
+from ._connection.requester import Requester
+from ._environment import TRACE_HEADERS, Marker, inherit_environment, resolve_directory
+from ._errors import MesozooError, is_transient, refuse_argument
+from ._files import TaskFiles, decode_data
+from ._types.replies import End, Result, Task
+from ._types.requests import Filter, Request, Text
+from ._values import Duration, TaskReference, from_keywords, to_seconds
+from ._waits import WaitReporter, explain_wait, has_ended
+
+Stream = Literal["stdout", "stderr"]
+
+# The length of one long poll. A killed leader never replies, which shows only after this time.
+LONG_POLL_SECONDS = 3
+TASKS_PER_WAIT = 1000
+_PAUSE_SECONDS = 0.2
+_FOLLOW_PAUSE_SECONDS = 0.25
+
+
+class Cluster(Requester):
+    """All methods raise MesozooError: if rejected, or after `retry_seconds` without a leader.
+
+    Those that wait for tasks outlast any outage, as the tasks do. A task is named by its id or its
+    number; element 7 of an array is `f"{task}_7"`.
+    """
+
+    async def submit(
+        self,
+        *,
+        here: bool = False,
+        trace: Mapping[str, str] | None = None,
+        **request: Unpack[Request],
+    ) -> str:
+        """Returns the task id. With `here`, the task runs in this directory and environment.
+
+        `trace` has `traceparent` and perhaps `tracestate`, as a W3C propagator injects them.
+        """
+        return str((await self._submit(from_keywords(request), here, trace))["taskId"])
+
+    async def _submit(
+        self, request: dict[str, Any], here: bool, trace: Mapping[str, str] | None = None
+    ) -> dict[str, Any]:
+        headers = {
+            name: value
+            for name, value in (trace or {}).items()
+            if name.lower() in TRACE_HEADERS and value.isprintable()
+        }
+        # With a key, a retry after a lost reply returns the same task.
+        keyed = {"idempotencyKey": _create_key(), **request}
+        return await self._send_task("task.submit", keyed, here, headers)
+
+    async def _send_task(
+        self,
+        subject: str,
+        task: dict[str, Any],
+        here: bool,
+        headers: dict[str, str],
+        envelope: Mapping[str, object] | None = None,
+    ) -> dict[str, Any]:
+        """Sends the task as the request, or as the field `task` of the `envelope`."""
+        if here or "cwd" in task:
+            task = {**task, "cwd": resolve_directory(task.get("cwd", ""))}
+        marker = Marker(task["cwd"]) if here else None
+        if marker:
+            task = {**inherit_environment(task, has_trace=bool(headers)), "cwdMarker": marker.name}
+        request = task if envelope is None else {**envelope, "task": task}
+        # A host may have yet to look for the marker, and its agent then removes it. That is also
+        # possible if the outcome is unknown, because the task may exist.
+        keeps_marker = False
+        try:
+            reply = await self.request(subject, request, idempotent=True, headers=headers)
+            keeps_marker = reply.get("keepsMarker", False)
+            return reply
+        except BaseException as error:
+            keeps_marker = not getattr(error, "definite", True)
+            raise
+        finally:
+            if marker and not keeps_marker:
+                marker.remove()
+
+    async def wait(
+        self, *tasks: TaskReference, timeout_seconds: Duration | None = None
+    ) -> list[Result]:
+        """Returns the results in argument order, and logs why a task does not start.
+
+        On TimeoutError, the tasks keep running.
+        """
+        if any(isinstance(task, list | tuple) for task in cast(Sequence[object], tasks)):
+            raise refuse_argument("tasks", "write wait(*tasks)")
+        seconds = to_seconds(timeout_seconds)
+        until = time.monotonic() + seconds
+        names = list(dict.fromkeys(map(str, tasks)))
+        reporter = WaitReporter(self)
+        ended: dict[str, Result] = {}
+        for start in range(0, len(names), TASKS_PER_WAIT):
+            batch = names[start : start + TASKS_PER_WAIT]
+            results = await self._wait_for_batch(batch, until, reporter)
+            if isinstance(results, str):
+                found = await explain_wait(self, results)
+                reason = f": {found[1]}" if found else ""
+                raise TimeoutError(f"not all tasks have ended after {seconds:g} s{reason}")
+            # A reply has each task once, so it is shorter if an id and a number mean the same one.
+            # And it has room for only some large reports, but always for that of a single task.
+            for at, name in enumerate(batch):
+                if len(batch) == 1 or (len(results) == len(batch) and "omitted" not in results[at]):
+                    ended[name] = results[at]
+                else:
+                    [ended[name]] = await self.wait(name, timeout_seconds=until - time.monotonic())
+        return [ended[str(task)] for task in tasks]
+
+    async def _wait_for_batch(
+        self, names: Sequence[str], until: float, reporter: WaitReporter
+    ) -> list[Result] | str:
+        """Returns the results, or at the time `until` the name of a task that has not ended."""
+        pending = names[0]
+        while True:
+            left = max(0, until - time.monotonic())
+            request = {"taskIds": names, "timeoutSeconds": min(LONG_POLL_SECONDS, left)}
+            try:
+                # After an outage the request would ask for more time than is left.
+                patience = max(0, left - LONG_POLL_SECONDS)
+                reply = await self.request(
+                    "task.wait", request, idempotent=True, retry_seconds=patience
+                )
+            except MesozooError as error:
+                if not is_transient(error):
+                    raise
+            else:
+                if reply["ended"]:
+                    return cast(list[Result], reply["tasks"])
+                unended = (task["taskId"] for task in reply["tasks"] if not has_ended(task))
+                pending = next(unended, pending)
+            if time.monotonic() >= until:
+                return pending
+            await reporter.check(pending)
+            await asyncio.sleep(min(_PAUSE_SECONDS, until - time.monotonic()))
+
+    async def results(
+        self, array: TaskReference, *, timeout_seconds: Duration | None = None
+    ) -> list[Result]:
+        """Waits for an array, and returns its elements' results in the order of their indices.
+
+        For the retry of an array, that includes the elements of the earlier runs.
+        """
+        await self.wait(array, timeout_seconds=timeout_seconds)
+        return await self.wait(*(await self._list_elements(await self.get(array))).values())
+
+    async def _list_elements(self, task: Task) -> dict[int | None, str]:
+        """Returns the ids by index. A task that is no array has itself, under None."""
+        if (array := task["request"].get("array")) is None:
+            return {None: task["taskId"]}
+        elements: dict[int, str] = {}
+        if earlier_id := task["request"].get("labels", {}).get("retryOf"):
+            earlier = await self.get(earlier_id)
+            # `retryOf` is only a label. Falling numbers rule out a cycle.
+            if earlier["number"] < task["number"] and earlier["owner"] == task["owner"]:
+                found = await self._list_elements(earlier)
+                elements = {index: found[index] for index in found if index is not None}
+        for part in array.get("indices", f"1-{len(array.get('values', []))}").split(","):
+            first, last, step = re.findall(r"(\d+)(?:-(\d+)(?::(\d+))?)?", part)[0]
+            for index in range(int(first), int(last or first) + 1, int(step or 1)):
+                elements[index] = f"{task['taskId']}_{index}"
+        return {index: elements[index] for index in sorted(elements)}
+
+    async def position(self) -> str:
+        """Returns the position of the latest end. A new consumer stores it before it submits."""
+        return str((await self.request("task.ends", {"after": "now"}, idempotent=True))["position"])
+
+    async def events(self, *, after: str) -> AsyncGenerator[End, None]:
+        """Yields every end after a position, "now" or "oldest".
+
+        Raises POSITION_EXPIRED or POSITION_INVALID instead of skipping an end.
+        """
+        # The first request does not wait: repeating it later would move "now".
+        request: dict[str, object] = {"after": after}
+        while True:
+            page = await self._poll("task.ends", request)
+            for end in page["ends"]:
+                yield end
+            request = {"after": page["position"], "timeoutSeconds": LONG_POLL_SECONDS}
+
+    async def _poll(self, subject: str, request: Mapping[str, object]) -> dict[str, Any]:
+        """Sends a request of someone who waits for a task, and so for the end of an outage too."""
+        return await self.request(subject, request, idempotent=True, retry_seconds=math.inf)
+
+    async def get(self, task_id: TaskReference) -> Task:
+        """Returns the task with its request, state and attempts."""
+        return cast(Task, await self.request("task.get", {"taskId": task_id}, idempotent=True))
+
+    async def tasks(self, **filters: Unpack[Filter]) -> AsyncGenerator[Task, None]:
+        """Iterates over all matching tasks in id order."""
+        request = from_keywords(filters)
+        while True:
+            page = await self.request("task.list", request, idempotent=True)
+            for task in page["tasks"]:
+                yield task
+            if not page["more"] or not page["tasks"]:
+                return
+            request["after"] = page["tasks"][-1]["taskId"]
+
+    async def output(self, task_id: TaskReference, stream: Stream = "stdout") -> bytes:
+        """Returns the output of the last attempt so far, or its retained tail if it is long."""
+        chunks = self._read_output({"taskId": task_id, "stream": stream, "offset": 0})
+        return b"".join([data async for data in chunks])
+
+    async def _read_output(self, request: dict[str, Any]) -> AsyncGenerator[bytes, None]:
+        """Yields what exists now, and advances the request's `offset`."""
+        while True:
+            chunk = await self.request("task.output", request, idempotent=True)
+            data = decode_data(chunk)
+            request["offset"] = chunk["offset"] + len(data)
+            yield data
+            if not data or request["offset"] >= chunk["size"]:
+                return
+
+    async def follow(
+        self, task_id: TaskReference, stream: Stream | None = None
+    ) -> AsyncGenerator[str, None]:
+        """Yields the text of one stream or both as it is written, until the task has ended.
+
+        It begins at the start of the present attempt, and continues with those that follow.
+        """
+        reporter = WaitReporter(self)
+        streams = [stream] if stream else ["stdout", "stderr"]
+        decoders = [codecs.getincrementaldecoder("utf-8")("replace") for _ in streams]
+        reads: list[dict[str, Any]] = []
+        while True:
+            task = cast(Task, await self._poll("task.get", {"taskId": task_id}))
+            if "array" in task:
+                raise refuse_argument(
+                    str(task_id), f"it is an array; follow an element: {task_id}_N"
+                )
+            attempt = reads[0]["attempt"] if reads else task["attempts"]
+            if attempt > 0 and not reads:
+                start = {"taskId": task["taskId"], "attempt": attempt, "offset": 0}
+                reads = [{**start, "stream": name} for name in streams]
+            is_last = attempt == task["attempts"] and has_ended(task)
+            for read, decoder in zip(reads, decoders, strict=False):
+                try:
+                    async for data in self._read_output(read):
+                        if text := decoder.decode(data):
+                            yield text
+                except MesozooError as error:
+                    # An attempt has no output while it starts, or after its host was lost.
+                    is_missing = is_transient(error) or error.code in ("NO_OUTPUT", "NO_AGENT")
+                    has_run = "startedAtMs" in task.get("attempt", {})
+                    if not is_missing or (is_last and has_run):
+                        raise
+            if is_last:
+                return
+            if attempt < task["attempts"]:
+                reads = [{**read, "attempt": attempt + 1, "offset": 0} for read in reads]
+            await reporter.check(task["taskId"])
+            await asyncio.sleep(_FOLLOW_PAUSE_SECONDS)
+
+    async def read_file(self, task_id: TaskReference, path: Text) -> bytes:
+        """Returns a file of the task's working directory or sandbox."""
+        files = await TaskFiles.open(self, str(task_id), self.retry_seconds)
+        return b"".join([data async for data in files.read(os.fspath(path))])
+
+    async def artifacts(self, task_id: TaskReference, directory: Text = ".") -> list[Path]:
+        """Waits for a task, copies its `artifacts` into the directory, and returns the files.
+
+        Each element of an array gets a subdirectory with its index. Raises NO_FILE, and copies
+        nothing, unless the task or all elements have finished.
+        """
+        await self.wait(task_id)
+        task = await self.get(task_id)
+        if not (patterns := task["request"].get("artifacts")):
+            raise MesozooError("NO_FILE", f"task {task_id} declares no artifacts; see read_file")
+        elements = await self._list_elements(task)
+        for result in await self.wait(*elements.values()):
+            if result["state"] != "TASK_FINISHED":
+                problem = f"task {result['taskId']} has no artifacts: it is {result['state']}"
+                raise MesozooError("NO_FILE", problem)
+        own_index = task["request"]["env"].get("MESOZOO_INDEX")
+        copies: list[Path] = []
+        for index, element_id in elements.items():
+            files = await TaskFiles.open(self, element_id, self.retry_seconds)
+            target = Path(directory, "" if index is None else str(index))
+            for pattern in patterns:
+                for path in await files.match(pattern, int(own_index) if own_index else index):
+                    copies += await files.download(path, target)
+        return copies
+
+    async def explain(self, task_id: TaskReference) -> str:
+        """Explains the task's state in one sentence."""
+        reply = await self.request("task.explain", {"taskId": task_id}, idempotent=True)
+        return str(reply["summary"])
+
+    async def kill(self, task_id: TaskReference) -> None:
+        """Returns without waiting for the task to end. Ignores a task that has already ended."""
+        try:
+            await self.request("task.kill", {"taskId": task_id}, idempotent=True)
+        except MesozooError as error:
+            if error.code != "TASK_ENDED":
+                raise
+
+    async def hold(self, task_id: TaskReference) -> None:
+        """Keeps a waiting task from starting until it is released."""
+        await self.request("task.hold", {"taskId": task_id}, idempotent=True)
+
+    async def release(self, task_id: TaskReference) -> None:
+        """Lets a held task start."""
+        await self.request("task.release", {"taskId": task_id})
+
+    async def retry(self, /, task_id: TaskReference, **changes: object) -> str:
+        """Reruns an ended task, or an array's unsuccessful elements. Returns the new task's id.
+
+        `changes` are those of `mz.task.change`, for example `resources={"mem": 500}`.
+        """
+        request = {
+            "taskId": task_id,
+            "idempotencyKey": _create_key(),
+            "changes": from_keywords(changes) or None,
+        }
+        return str((await self.request("task.retry", request, idempotent=True))["taskId"])
+
+    async def schedule(
+        self,
+        expression: str,
+        *,
+        time_zone: str = "UTC",
+        here: bool = False,
+        **task: Unpack[Request],
+    ) -> dict[str, Any]:
+        """Adds a schedule under the task's name, and returns it: `nextAtMs` is its first run."""
+        envelope = {"schedule": expression, "timeZone": time_zone}
+        return await self._send_task("cron.add", from_keywords(task), here, {}, envelope)
+
+    async def run_schedule(self, name: str) -> list[str]:
+        """Runs a schedule now, in addition to its due times. Returns the ids of its tasks."""
+        reply = await self.request("cron.run", {"name": name})
+        return [task["taskId"] for task in reply["tasks"]]
+
+
+class PendingCluster:
+    """What `connect` returns. Await it, or use it in `async with`, which closes the connection."""
+
+    def __init__(self, connector: Connector, name: str, retry_seconds: float) -> None:
+        self._connector = connector
+        self._name = name
+        self._retry_seconds = retry_seconds
+
+    def __await__(self) -> Generator[Any, None, Cluster]:
+        return self.__aenter__().__await__()
+
+    async def __aenter__(self) -> Cluster:
+        self._cluster = Cluster(await self._connector.open(), self._name, self._retry_seconds)
+        self._cluster._restore = self._connector.restore
+        return self._cluster
+
+    async def __aexit__(self, *_: object) -> None:
+        await self._cluster.close()
+
+
+def connect(
+    servers: str | None = None,
+    *,
+    context: str | None = None,
+    config: Text | None = None,
+    cluster: str | None = None,
+    retry_seconds: Duration = 60,
+    **options: Any,
+) -> PendingCluster:
+    """Connects to the cluster that the `mesozoo` command would use, with the same login.
+
+    The first four arguments are the command's `--nats`, `--context`, `--config` and `--cluster`.
+    `options`, such as `user` and `password`, go to nats.connect. Raises UNAVAILABLE, AUTH_FAILED or
+    BAD_ARGUMENT within seconds.
+    """
+    address = resolve_address(
+        servers, context, None if config is None else os.fspath(config), cluster
+    )
+    return PendingCluster(Connector(address, options), address.cluster, to_seconds(retry_seconds))
+
+
+def _create_key() -> str:
+    return f"mesozoo-auto/{secrets.token_hex(16)}"

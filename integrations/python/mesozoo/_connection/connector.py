@@ -1,0 +1,207 @@
+"""Opens a NATS connection, and keeps it usable.
+
+By default nats-py repeats a first connection for two minutes, even after a rejected password, and
+gives up for good after an outage of that length. We want the opposite: a first connection fails
+within seconds, and one that has once succeeded is retried for ever.
+"""
+
+import asyncio
+import logging
+import re
+import ssl
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from nats.aio.client import Client
+
+from .._errors import MesozooError, refuse_argument
+from .address import Address, Tls
+from .local_login import LocalLogin, get_owner
+
+_CREDENTIALS = ("user", "password", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str")
+# A server rejects logins while it reloads, and learns a new password shortly after it was issued.
+_RELOAD_SECONDS = 1.5
+# A login that a joined host has just obtained must reach the servers of other hosts.
+_ISSUED_LOGIN_SECONDS = 10
+_PAUSE_SECONDS = 0.25
+# A single rejection may come from a reload.
+_REJECTIONS_MAX = 2
+
+_log = logging.getLogger("mesozoo")
+
+
+class _Connection(Client):
+    """Reads the TLS files for every attempt, to follow a rotation, and knows its size limit."""
+
+    tls = Tls()
+
+    @property
+    def ssl_context(self) -> ssl.SSLContext:
+        return self.options.get("tls") or self.tls.create_context()
+
+    async def _process_info(self, info: dict[str, Any], initial_connection: bool = False) -> None:
+        # An account's lower limit arrives after the login, and nats-py ignores it.
+        self._max_payload = info.get("max_payload", self._max_payload)
+        await super()._process_info(info, initial_connection)
+
+
+class Connector:
+    """`options` go to nats.connect, and take precedence over the address."""
+
+    def __init__(self, address: Address, options: Mapping[str, Any]) -> None:
+        written = {name: options[name] for name in _CREDENTIALS if options.get(name) is not None}
+        if ("user" in written) != ("password" in written):
+            raise refuse_argument("the login", "user and password must be set together")
+        self._address = replace(address, credentials=written or address.credentials)
+        self._options = {name: options[name] for name in options if name not in _CREDENTIALS}
+        self._local = LocalLogin.find(self._address)
+        self._owner: str | None = None
+        # Since the last successful connection.
+        self._rejections = 0
+
+    async def open(self) -> Client:
+        """Raises UNAVAILABLE, AUTH_FAILED or BAD_ARGUMENT."""
+        issued = await self._local.wait() if self._local else None
+        until = time.monotonic() + (_ISSUED_LOGIN_SECONDS if issued else _RELOAD_SECONDS)
+        while True:
+            try:
+                return await self._open_once(issued or self._address)
+            except MesozooError as error:
+                if error.code != "AUTH_FAILED" or time.monotonic() >= until:
+                    raise
+            await asyncio.sleep(_PAUSE_SECONDS)
+            if self._local:
+                issued = await self._local.renew() or issued
+
+    async def restore(self, connection: Client) -> Client:
+        """Called while the connection is down. Returns it, or another in its place."""
+        # A server closes the connection when its password is rotated.
+        if connection.is_closed:
+            return await self.open()
+        # Without an answer, nats-py keeps reconnecting with the present login.
+        if self._local:
+            if issued := await self._local.renew():
+                self._require_same_owner(issued)
+                connection.options.update(issued.credentials)
+        elif self._rejections >= _REJECTIONS_MAX:
+            raise _describe_rejection(self._address)
+        return connection
+
+    def _require_same_owner(self, address: Address) -> None:
+        """The inbox and the subjects belong to the first user."""
+        if self._owner not in (None, owner := get_owner(address.credentials)):
+            problem = f"this account is now the user {owner}, and no longer {self._owner}"
+            raise MesozooError("AUTH_FAILED", f"{problem}: connect again")
+
+    async def _open_once(self, address: Address) -> Client:
+        self._require_same_owner(address)
+        connection = _Connection()
+        connection.tls = address.tls
+        urls = address.url.split(",")
+        failures: list[Exception] | None = []
+
+        async def on_error(error: Exception) -> None:
+            is_rejection = bool(
+                re.search("authorization violation|authentication", str(error), re.I)
+            )
+            if failures is None:
+                self._rejections += is_rejection
+                _log.debug("NATS: %r", error)
+                await self._call_back("error_cb", error)
+                return
+            # An exception of this callback is the only way out of nats-py's loop.
+            failures.append(error)
+            if is_rejection:
+                raise _describe_rejection(address)
+            if len(failures) >= len(urls):
+                raise _describe_silence(address, error)
+
+        async def on_reconnected() -> None:
+            self._rejections = 0
+            await self._call_back("reconnected_cb")
+
+        async def leave_lame_duck() -> None:
+            # The only server would not take the connection back.
+            if len(connection.servers) > 1:
+                await connection.force_reconnect()
+
+        options: dict[str, Any] = {
+            "max_reconnect_attempts": -1,
+            "lame_duck_mode_cb": leave_lame_duck,
+            **_to_options(address),
+            **self._options,
+            "error_cb": on_error,
+            "reconnected_cb": on_reconnected,
+        }
+        if address.tls.is_required:
+            urls = [url.replace("nats://", "tls://") for url in urls]
+        try:
+            await connection.connect(urls, **options)
+            # After this round trip, we know the account's limit.
+            await connection.flush()
+        except BaseException as error:
+            failures = None
+            with suppress(Exception):
+                await connection.close()
+            if isinstance(error, ImportError):
+                raise refuse_argument("the login", 'run: pip install "nats-py[nkeys]"') from error
+            # The failure that we have described is of no further use to the reader.
+            error.__suppress_context__ = isinstance(error, MesozooError)
+            raise
+        failures = None
+        self._owner = get_owner(address.credentials)
+        self._rejections = 0
+        return connection
+
+    async def _call_back(self, name: str, *arguments: object) -> None:
+        if callback := self._options.get(name):
+            await callback(*arguments)
+
+
+def escape_token(owner: str) -> str:
+    """Returns a user's name as one token of a subject."""
+    return re.sub(r"[^A-Za-z0-9_-]", lambda sign: f"~{ord(sign[0]):x}", owner)
+
+
+def _to_options(address: Address) -> dict[str, Any]:
+    options = {**address.credentials, "tls_handshake_first": address.tls.handshake_first}
+    if (owner := get_owner(address.credentials)) != "local":
+        suffix = "~host" if re.match(r"host_\w+~", options["user"]) else ""
+        options["inbox_prefix"] = f"_MZ_INBOX.user.{escape_token(owner)}{suffix}"
+    return options
+
+
+def _describe_rejection(address: Address) -> MesozooError:
+    if user := address.credentials.get("user"):
+        problem = (
+            f"the user {user}: the user was removed or the password has changed; an operator can"
+            ' show the whole login with "mesozoo user login USER"'
+        )
+    elif address.credentials or address.tls.cert:
+        problem = "the credentials"
+    else:
+        problem = (
+            'a connection without credentials: run "mesozoo whoami --env" on the cluster\'s first'
+            " host to print yours"
+        )
+    return MesozooError("AUTH_FAILED", f"{address.url} rejected {problem}")
+
+
+def _describe_silence(address: Address, cause: Exception) -> MesozooError:
+    if isinstance(cause, ssl.SSLCertVerificationError):
+        problem = (
+            f" with a trusted certificate ({cause.verify_message}): set MESOZOO_CA; an operator can"
+            ' print the current login with "mesozoo user login USER"'
+        )
+    else:
+        detail = (
+            "" if isinstance(cause, ConnectionRefusedError) else f" ({str(cause) or 'timeout'})"
+        )
+        problem = (
+            f'{detail}: if it is stopped, its operator can start it with "mesozoo up"; to reach'
+            " another, give its address or context"
+        )
+    return MesozooError("UNAVAILABLE", f"No cluster answers at {address.url}{problem}.")

@@ -1,0 +1,1 @@
+"""The generated types of requests and replies."""

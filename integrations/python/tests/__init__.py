@@ -1,0 +1,1 @@
+"""Run `python3 -m unittest` in the parent directory. The tests need a cluster."""
