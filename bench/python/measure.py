@@ -33,8 +33,9 @@ def use_hyperqueue():
     import tempfile
 
     from hyperqueue import Client, Job
+    from hyperqueue.task.function import PythonEnv
 
-    client = Client(os.environ["HQ_SERVER_DIR"])
+    client = Client(os.environ["HQ_SERVER_DIR"], PythonEnv(python_bin=sys.executable))
 
     # HyperQueue returns no values, so they go through files.
     def store(path, number):
