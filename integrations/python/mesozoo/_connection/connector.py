@@ -31,6 +31,11 @@ _PAUSE_SECONDS = 0.25
 _REJECTIONS_MAX = 2
 
 _log = logging.getLogger("mesozoo")
+# nats-py switches an open stream to TLS. Whenever the server closes it, asyncio then warns about
+# its own class, which the user can neither understand nor change.
+logging.getLogger("asyncio").addFilter(
+    lambda record: record.msg != "returning true from eof_received() has no effect when using ssl"
+)
 
 
 class _Connection(Client):
