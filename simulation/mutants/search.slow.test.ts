@@ -1,5 +1,7 @@
 /** Tests the search with real child processes. `npm run mutants` measures the whole catalog. */
+import { spawnSync } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
+import { readCommands } from '#tests/support/readme.ts';
 import { getMutant } from './catalog.ts';
 import type { Mutant } from './core/mutant.ts';
 import { search } from './search.ts';
@@ -23,6 +25,16 @@ test.each(['event-after-answer', 'resource-freed-twice'])('%s is found', async (
   const { found, cpuSeconds } = await searchFor(getMutant(name));
   expect(found).toBeDefined();
   expect(cpuSeconds).toBeGreaterThan(0);
+});
+
+test("the README's command replays the same failure each time", () => {
+  const [command] = readCommands('npm run mutants');
+  const cwd = new URL('../..', import.meta.url);
+  const replay = () => spawnSync(command!, { shell: true, cwd, encoding: 'utf8' });
+  const { status, stdout } = replay();
+  expect(status).toBe(1);
+  expect(stdout).toMatch(/^session-order: .* applied after write/m);
+  expect(replay().stdout).toBe(stdout);
 });
 
 test.each([
