@@ -250,6 +250,10 @@ const table = {
     },
     unpacked: { 'postgresql-15': () => findPostgresDirectory() !== undefined },
   },
+  "the upgrade's clients": {
+    suites: ['tests/hosts/lab/upgrade/'],
+    packages: { 'python3-kazoo': pythonModule('kazoo') },
+  },
   'shifted clocks': {
     suites: ['tests/hosts/lab/time-lapse/'],
     packages: { ...compiler, openssl: 'openssl' },

@@ -6,17 +6,19 @@ import { releaseVersion } from '#runtime/process/version.ts';
 import { SeededRandom } from '#simulation/core/random.ts';
 import { buildEarlierRelease, PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
 import { packCheckout } from '#tests/operations/upgrade/release.ts';
-import { DrillCluster, GPU_HOST, HOSTS, SERVERS } from './drill/cluster.ts';
-import { saveEvidence } from './drill/drill.ts';
-import { faults } from './drill/faults.ts';
-import { Jobs, type Submission } from './drill/jobs.ts';
-import { Timeline, waitFor } from './drill/timeline.ts';
-import { DATA } from './host.ts';
-import { Lab } from './lab.ts';
+import { DrillCluster, GPU_HOST, HOSTS, namesHost, SERVERS } from '../drill/cluster.ts';
+import { saveEvidence } from '../drill/drill.ts';
+import { faults } from '../drill/faults.ts';
+import { Jobs, type Submission } from '../drill/jobs.ts';
+import { Timeline, waitFor } from '../drill/timeline.ts';
+import { DATA } from '../host.ts';
+import { Lab } from '../lab.ts';
+import { LargeHistory, WITH_LONG_HISTORY } from './history.ts';
+import { Shop } from './shop.ts';
 
-const TIMEOUT_MS = 1_800_000;
-/** Leaves room for short jobs beside the long ones and the services. The unit keeps the variable. */
-const WITH_CPUS = 'MESOZOO_CPUS=5';
+const TIMEOUT_MS = 3_600_000;
+/** The cpus leave room for short jobs beside the long ones and the services. The unit keeps all. */
+const VARIABLES = `MESOZOO_CPUS=5 ${WITH_LONG_HISTORY}`;
 const LINK_SLURM = 'command -v sbatch || ln -s "$(mesozoo slurm path)"/* /usr/local/bin';
 /** They run from before the first upgrade. A chain submits a successor at its end. */
 const LONG_JOBS: Submission[] = [
@@ -41,6 +43,8 @@ const znodes: string[] = [];
 let lab: Lab;
 let cluster: DrillCluster;
 let jobs: Jobs;
+let history: LargeHistory;
+let shop: Shop;
 
 beforeAll(async () => {
   lab = await Lab.open({ packageFile: (await buildEarlierRelease(PREVIOUS_RELEASE)).packageFile });
@@ -49,6 +53,8 @@ beforeAll(async () => {
   // The agent-only host is trusted with its accounts only after the upgrade.
   cluster.loginHosts = SERVERS;
   jobs = new Jobs(cluster, timeline);
+  history = new LargeHistory(cluster);
+  shop = new Shop(cluster);
 }, TIMEOUT_MS);
 afterAll(() => lab.close(), TIMEOUT_MS);
 
@@ -61,24 +67,12 @@ test('a busy lab is upgraded, rolled back, upgraded and finalized', {
   );
   await installPreviousRelease();
   await cluster.deployServices();
+  await shop.deploy();
   for (const job of LONG_JOBS) await jobs.startHeld(job);
   await useCluster('installed', PREVIOUS_RELEASE);
   const instances = await listInstances();
 
-  await run('head', 'head -c 24 /dev/urandom | base64 >passphrase');
-  await run('head', 'mesozoo backup save before.backup --passphrase-file passphrase');
-  await run('head', 'mesozoo upgrade /mnt/next.tgz --dry-run');
-  await runBesideArray('head', 'mesozoo upgrade /mnt/next.tgz');
-  await useCluster('upgraded', releaseVersion);
-
-  await jobs.startHeld(ROLLED_BACK_JOB);
-  await runBesideArray('n1', 'mesozoo upgrade rollback');
-  jobs.release(ROLLED_BACK_JOB);
-  await jobs.waitUntilEnded([ROLLED_BACK_JOB]);
-  await useCluster('rolled-back', PREVIOUS_RELEASE);
-
-  await runBesideArray('n2', 'mesozoo upgrade /mnt/next.tgz');
-  await useCluster('upgraded-again', releaseVersion);
+  timeline.note(await shop.serveDuring('upgrades', upgradeRollBackAndUpgrade));
   expect(listRestartedJobs()).toEqual([]);
   expect(await listInstances()).toEqual(instances);
 
@@ -86,8 +80,8 @@ test('a busy lab is upgraded, rolled back, upgraded and finalized', {
   await injectAndHeal('power-cut', 'n2');
   await useCluster('power-cut', releaseVersion);
 
-  expect(await run('head', 'mesozoo upgrade finalize')).toContain(`version is ${releaseVersion}`);
-  for (const name of HOSTS) await replaceRemainder(name);
+  timeline.note(await shop.serveDuring('finalizing', finalize));
+  await moveVolume();
   await run('head', `mesozoo host invite --host ${GPU_HOST} --trust-accounts`);
   cluster.loginHosts = HOSTS;
   await useCluster('finalized', releaseVersion);
@@ -105,24 +99,64 @@ test('a busy lab is upgraded, rolled back, upgraded and finalized', {
   await jobs.waitUntilEnded();
   await jobs.check();
   expect(timeline.failures).toEqual([]);
+  await shop.checkWrites();
   await run('head', 'mesozoo status');
 });
 
+async function upgradeRollBackAndUpgrade(): Promise<void> {
+  await run('head', 'head -c 24 /dev/urandom | base64 >passphrase');
+  await run('head', 'mesozoo backup save before.backup --passphrase-file passphrase');
+  await run('head', 'mesozoo upgrade /mnt/next.tgz --dry-run');
+  await runBesideArray('head', 'mesozoo upgrade /mnt/next.tgz');
+  await useCluster('upgraded', releaseVersion);
+
+  await jobs.startHeld(ROLLED_BACK_JOB);
+  await runBesideArray('n1', 'mesozoo upgrade rollback');
+  jobs.release(ROLLED_BACK_JOB);
+  await jobs.waitUntilEnded([ROLLED_BACK_JOB]);
+  await useCluster('rolled-back', PREVIOUS_RELEASE);
+
+  await runBesideArray('n2', 'mesozoo upgrade /mnt/next.tgz');
+  await useCluster('upgraded-again', releaseVersion);
+}
+
+/** Includes the guide's "Afterwards", and the conversion of the history. */
+async function finalize(): Promise<void> {
+  const instances = await listInstances();
+  expect(await run('head', 'mesozoo upgrade finalize')).toContain(`version is ${releaseVersion}`);
+  for (const name of HOSTS) await installCommand(name);
+  await history.waitUntilCompacted();
+  await history.check();
+  await run('head', 'mesozoo status history');
+  await shop.apply();
+  expect(await listInstances()).toEqual(instances);
+}
+
+/** The volume and the proxies are those that the previous release has created. */
+async function moveVolume(): Promise<void> {
+  const volumes = await shop.runAsOwner('mesozoo volume ls');
+  const target = HOSTS.find((name) => !namesHost(volumes, name));
+  timeline.note(await shop.runAsOwner(`mesozoo volume move store-data-0 --to ${target}`));
+  await shop.waitUntilServing();
+  await shop.checkWrites();
+}
+
 async function installPreviousRelease(): Promise<void> {
   const head = await lab.addInstalledHost('head');
-  await run('head', `${WITH_CPUS} mesozoo up --at-boot --no-example --data ${DATA}`);
+  await history.create(head);
+  await run('head', `${VARIABLES} mesozoo up --at-boot --no-example --data ${DATA}`);
   for (const name of HOSTS.slice(1)) {
     const isServer = SERVERS.includes(name);
     const host = await lab.addHost(name, { gpus: isServer ? 0 : 2 });
     const command = await head.runOk(`mesozoo host invite ${isServer ? '--coord --master' : ''}`);
-    await host.runOk(`${WITH_CPUS} ${command} --at-boot`);
+    await host.runOk(`${VARIABLES} ${command} --at-boot`);
   }
   for (const name of SERVERS) await run(name, LINK_SLURM);
+  await history.check();
   await cluster.waitUntilHealthy();
 }
 
-/** The guide's "Afterwards", and the changelog's steps for each host. */
-async function replaceRemainder(name: string): Promise<void> {
+async function installCommand(name: string): Promise<void> {
   const install =
     name === 'head'
       ? 'npm install -g --prefix /usr/local --offline --omit=optional /mnt/next.tgz'
@@ -130,16 +164,15 @@ async function replaceRemainder(name: string): Promise<void> {
   await cluster.getHost(name).runOk(install);
   expect(listReleases(await run(name, 'mesozoo --version'))).toEqual([releaseVersion]);
   await run(name, LINK_SLURM);
-  await run(name, `kill $(cat ${DATA}/proxy/proxy.pid)`);
-  await run(name, 'mesozoo up --unset address');
-  await run(name, `${WITH_CPUS} mesozoo up --at-boot`);
 }
 
-/** Checks the health, releases, services and earlier znodes. Leaves a znode and a queued job. */
+/** Checks the health, releases, services, history and znodes. Leaves a znode and a queued job. */
 async function useCluster(stage: string, release: string): Promise<void> {
   const hosts = lab.hosts.map(({ name }) => name);
   await cluster.waitUntilHealthy();
   await cluster.waitForServices(hosts);
+  await shop.waitUntilServing();
+  await history.check();
   expect(listReleases(await run('head', 'mesozoo status'))).toEqual([release]);
   const rows = (await run('head', 'mesozoo upgrade status')).split('\n');
   for (const name of hosts)
@@ -206,10 +239,10 @@ const listRestartedJobs = () =>
 
 /** Returns the host and pid of each instance of the services. */
 async function listInstances(): Promise<string[]> {
-  const script = String.raw`pgrep -f '^python3 -m http\.server' | sed "s/^/$HOSTNAME:/"`;
+  const script = String.raw`pgrep -f '^\S*python3 (-m http\.server|/mnt/store)' | sed "s/^/$HOSTNAME:/"`;
   const outputs = await Promise.all(lab.hosts.map((host) => host.runOk(script)));
   const instances = outputs.flatMap((output) => output.split('\n')).filter(Boolean);
-  expect(instances).toHaveLength(3);
+  expect(instances).toHaveLength(4);
   return instances;
 }
 
