@@ -14,6 +14,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
+import { requirePrerequisites } from '#tests/prerequisites/install.ts';
 import { checkOut } from '../checkout.ts';
 import { readOptions } from '../options.ts';
 import { Comparisons, printComparisons } from './comparison.ts';
@@ -57,6 +58,9 @@ if (!wellFormed) {
   );
   process.exit(2);
 }
+
+if (chosen.some((name) => loads[name].client === 'java'))
+  await requirePrerequisites("ZooKeeper's clients");
 
 const given = servers && useExternalServers(servers);
 const ours = given?.name ?? 'ours';
