@@ -319,8 +319,8 @@ export const masterMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/framework/tasks/actions/reopen.ts',
-        find: 'if (element?.array.chart.isFinal)',
-        replace: 'if (false)',
+        find: 'if (!element?.array.chart.isFinal)',
+        replace: 'if (true)',
       },
     ],
   },
