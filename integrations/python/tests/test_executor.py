@@ -360,6 +360,14 @@ def announce(*_): print(results.number, future.number, flush=True)
         self.assertEqual(process.wait(), 0)
         self.assertTrue(Path("done").exists())
 
+    def test_a_program_that_has_its_results_exits_silently(self) -> None:
+        # The callback still runs when the program ends.
+        callback = "future.add_done_callback(lambda _: __import__('time').sleep(2))"
+        process, _ = self.start_program(f"{callback}; announce(); list(results); future.result()")
+        Path("go").touch()
+        self.assertNotIn("at exit", process.communicate()[1])
+        self.assertEqual(process.wait(), 0)
+
     def test_another_process_fetches_by_number(self) -> None:
         process, (array, single) = self.start_program("announce(); future.result()")
         process.kill()

@@ -98,7 +98,8 @@ class Tracker:
                     _log.warning("mesozoo: to be sure, run: mesozoo kill %s", " ".join(ids))
 
     def count_unsettled(self) -> int:
-        return len(self._submissions)
+        # A future is still listed for a moment after its caller has got the result.
+        return sum(not future.done() for future in list(self._submissions))
 
     def wait_for_all(self) -> None:
         # A future's callback would wait for itself.
