@@ -166,13 +166,11 @@ export class BackfillWorkload implements Workload {
     this.checker.checkReservations(state);
     this.borrowing.clear();
     const subject = createSubjects(CLUSTER).endpoint('task.explain');
-    const doubtful = [...this.checker.listFitting(state), ...this.checker.listOverdue(state)];
-    for (const { taskId } of new Set(doubtful))
+    for (const { taskId } of this.checker.listFitting(state))
       this.connection.publish(subject, encode({ taskId }, 'json'), { reply: EXPLAIN_INBOX });
   }
 
   private onExplained(reply: ExplainReply): void {
-    this.checker.excuseDelay(reply);
     const state = this.observe();
     const task = state?.waiting.find(({ taskId }) => taskId === reply.taskId);
     if (task !== undefined) this.checker.checkExplanation(state!, task, reply);

@@ -5,9 +5,8 @@
  * - a task waits while it fits only if `explain` names a reservation that it would delay, or a
  *   host that its owner's tasks avoid.
  *
- * The first promise assumes equal priorities and no guarantees, and ends when the owner's tasks
- * begin to avoid a reserved host. Later reservations have none, because an earlier one may move to
- * their agents.
+ * The first promise assumes equal priorities and no guarantees. Later reservations have none,
+ * because an earlier one may move to their agents.
  */
 import type { ExplainReply } from '#protocol/tasks/task-views.ts';
 import type { Violations } from '../../core/violations.ts';
@@ -51,8 +50,8 @@ const NAMES = ['cpus', 'mem', 'gpus'] as const;
 
 export class BackfillChecker {
   private readonly violations: Violations;
-  /** The earliest planned start and the hosts of the latest plan for it, by task id. */
-  private readonly promises = new Map<string, BackfillState['reservations'][number]>();
+  /** The earliest planned start, by task id. */
+  private readonly promisedMs = new Map<string, number>();
   /** Consecutive samples without a valid reason, by task id. */
   private readonly unexplained = new Map<string, number>();
 
@@ -62,7 +61,7 @@ export class BackfillChecker {
 
   /** Call while no master has a settled view of the cluster. */
   reset(): void {
-    this.promises.clear();
+    this.promisedMs.clear();
     this.unexplained.clear();
   }
 
@@ -73,40 +72,25 @@ export class BackfillChecker {
   onPromoted(promoted: TaskShape, later: readonly TaskShape[]): void {
     for (const { taskId, limitMs, needs } of later)
       if (limitMs === promoted.limitMs && fitsBeside(needs, [], promoted))
-        this.promises.delete(taskId);
+        this.promisedMs.delete(taskId);
   }
 
   checkReservations({ nowMs, waiting, borrowing, reservations: [oldest] }: BackfillState): void {
     // A task that has started on lent cpus may wait again, under a new promise.
-    for (const taskId of borrowing) this.promises.delete(taskId);
+    for (const taskId of borrowing) this.promisedMs.delete(taskId);
     if (oldest !== undefined) {
       const { taskId } = oldest.holder;
-      const earlier = this.promises.get(taskId) ?? oldest;
-      const plan = oldest.startMs <= earlier.startMs + LATENCY_MS ? oldest : earlier;
-      this.promises.set(taskId, { ...plan, startMs: Math.min(earlier.startMs, oldest.startMs) });
+      const earlierMs = this.promisedMs.get(taskId) ?? oldest.startMs;
+      this.promisedMs.set(taskId, Math.min(earlierMs, oldest.startMs));
     }
     for (const { taskId } of waiting) {
-      const promisedMs = this.promises.get(taskId)?.startMs ?? nowMs;
+      const promisedMs = this.promisedMs.get(taskId) ?? nowMs;
       if (nowMs > promisedMs + 2 * LATENCY_MS)
         this.violations.report(
           'reservation-not-delayed',
           `${taskId} still waits, although its reservation was to start at ${Math.round(promisedMs)} ms`,
         );
     }
-  }
-
-  /** Returns the tasks whose promise is about to count as broken. Pass each to `excuseDelay`. */
-  listOverdue({ nowMs, waiting }: BackfillState): readonly TaskShape[] {
-    return waiting.filter(
-      ({ taskId }) => nowMs > (this.promises.get(taskId)?.startMs ?? nowMs) + LATENCY_MS,
-    );
-  }
-
-  /** Ends the task's promise if it now avoids one of the hosts on which it was to start. */
-  excuseDelay({ taskId, agents = [] }: ExplainReply): void {
-    const reserved = this.promises.get(taskId)?.hostnames ?? [];
-    if (agents.some(({ hostname, lacks }) => reserved.includes(hostname) && lacks.some(isAvoided)))
-      this.promises.delete(taskId);
   }
 
   /** Returns the waiting tasks that fit on idle resources. Pass each to `checkExplanation`. */
@@ -121,7 +105,8 @@ export class BackfillChecker {
     const isExplained = (agent: AgentState) => {
       const lack =
         reply.agents?.find(({ hostname }) => hostname === agent.hostname)?.lacks[0] ?? '';
-      if (isAvoided(lack)) return true;
+      // Tasks that reach their time limits in a row make their host suspect (decision 157).
+      if (lack.endsWith('have failed there in a row')) return true;
       return lack.startsWith('held for') && wouldDelay(state, task, agent);
     };
     const usable = listRoomy(state, task).filter((agent) => !isExplained(agent));
@@ -133,11 +118,6 @@ export class BackfillChecker {
         `${task.taskId} waits although it could run on ${usable.map(({ hostname }) => hostname).join(', ')}; explain says: ${reply.summary}`,
       );
   }
-}
-
-/** Tasks that reach their time limits in a row make their host suspect (decision 157). */
-function isAvoided(lack: string): boolean {
-  return lack.endsWith('have failed there in a row');
 }
 
 function listRoomy({ agents }: BackfillState, task: TaskShape): readonly AgentState[] {
