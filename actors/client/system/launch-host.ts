@@ -19,7 +19,7 @@ import type {
 } from '#protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
-import type { Constraint } from '#protocol/resources/constraints.ts';
+import type { Constraint, PlacementConstraint } from '#protocol/resources/constraints.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { AttemptRelay } from './attempt-relay.ts';
 
@@ -40,6 +40,13 @@ export interface PlacementRequest extends LendingFields {
   readonly mayPrefetch: boolean;
   /** The wall time before which it gets no loan. */
   readonly borrowsAfterMs: number | undefined;
+}
+
+/** A waiting request, and the hosts on which backfill keeps resources for it. */
+export interface BackfillReservation {
+  readonly requestId: string;
+  readonly constraints: readonly PlacementConstraint[];
+  readonly hostnames: readonly string[];
 }
 
 /** The resources that the allocator has given to a task, or to one rank of a gang. */
@@ -100,11 +107,15 @@ export interface EndedRun {
   readonly durationMs: number;
 }
 
+export const SUSPECT_REASON = "its owner's tasks have failed there in a row";
+
 /** Where an owner's tasks fail in a row. Implemented by master/launches/suspect-hosts.ts. */
 export interface SuspectHosts {
   isAvoided(owner: string, agentId: AgentId): boolean;
   /** Returns a constraint that excludes the hosts which the owner's tasks avoid now, if any. */
   findConstraint(owner: string): Constraint | undefined;
+  /** Returns the names of those hosts. */
+  listAvoided(owner: string): readonly string[];
   /** Returns the number of the owner's failures in a row on that host. */
   recordFailure(run: EndedRun, hostname: string): number;
   /** The task that has failed on that host has now failed on another too. */
@@ -122,8 +133,11 @@ export interface LaunchHost {
   readonly suspects: SuspectHosts;
   /** Returns the Unix account of a user; undefined for root. */
   getAccount(owner: string): string | undefined;
-  /** Adds or replaces resource requests. */
+  /** Adds or replaces resource requests. A request that is replaced loses its backfill reservation. */
   request(requests: readonly PlacementRequest[], withdrawn: readonly TaskId[]): void;
+  /** Changes the constraints of a pending request, which keeps its backfill reservation. */
+  amendRequest(request: PlacementRequest): void;
+  listBackfillReservations(): readonly BackfillReservation[];
   /**
    * Call within `onPlaced`. The launch is sent after the turn's commit. With `info.series`, it
    * shares the placement of that launch. Returns the terminal status of a rejected launch.

@@ -56,6 +56,7 @@ import { listStoredLaunches, resumeAttempt } from './launch-recovery.ts';
 import { AttemptController } from './lifecycle/attempts.ts';
 import { TaskEventPublisher } from './lifecycle/events.ts';
 import { MetricsCollector } from './lifecycle/metrics.ts';
+import { ReservationHolders } from './lifecycle/reservation-holders.ts';
 import { hasRequest, ResourceRequests } from './lifecycle/resource-requests.ts';
 import { SecondTries } from './lifecycle/second-tries.ts';
 import { TaskLifecycle, type TaskObserver } from './lifecycle/task-lifecycle.ts';
@@ -95,6 +96,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   readonly events: TaskEventPublisher;
   private readonly requests: ResourceRequests;
   private readonly secondTries: SecondTries;
+  private readonly reservationHolders: ReservationHolders;
   private readonly imageTasks: ImageTasks;
   private readonly recovery: TaskRecovery;
   readonly uses: UseTracker;
@@ -167,7 +169,9 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.lifecycle = new TaskLifecycle(lifecycleDeps);
     const attemptDeps = { ...deps, ...lifecycleDeps, lifecycle: this.lifecycle };
     this.secondTries = new SecondTries(attemptDeps);
-    this.attempts = new AttemptController({ ...attemptDeps, secondTries: this.secondTries });
+    this.reservationHolders = new ReservationHolders(attemptDeps);
+    const { secondTries, reservationHolders } = this;
+    this.attempts = new AttemptController({ ...attemptDeps, secondTries, reservationHolders });
     const readerDeps = { client: deps.client, skipRecord: deps.skipRecord, clock, log };
     this.recovery = new TaskRecovery({ ...readerDeps, cache: deps.memory }, listBuckets);
     this.serviceVolumes = deps.serviceHost.volumes;
@@ -332,6 +336,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.services.reconcile();
     this.imageTasks.updateRequests(this.requests);
     this.requests.flush();
+    this.reservationHolders.update();
   }
 
   /**

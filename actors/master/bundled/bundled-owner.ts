@@ -14,6 +14,7 @@ import { fits } from '#protocol/resources/resources.ts';
 import type { AttemptRelay } from '../../client/system/attempt-relay.ts';
 import type { BundledFrameworkFactory } from '../../client/system/bundled-framework.ts';
 import type {
+  BackfillReservation,
   BatchTask,
   Explanation,
   LaunchHost,
@@ -77,21 +78,34 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   }
 
   request(requests: readonly PlacementRequest[], withdrawn: readonly TaskId[]): void {
-    const { calls, allocator, volumes } = this.kernel;
+    const { calls } = this.kernel;
     for (const id of withdrawn) calls.withdraw(this.framework, id as string as RequestId);
-    for (const task of requests) {
-      const id = task.id as string as RequestId;
-      let request = calls.createRequest(this.framework, id, task.requested, task);
-      const placeId = allocator.instances.listener?.findPlaceId(id);
-      const names = task.requested.volumes;
-      const hold = names && volumes.findHold(names, request.user, placeId !== undefined);
-      if (hold) request = { ...request, constraints: [hold, ...request.constraints] };
-      const instance = placeId === undefined ? undefined : { placeId, isTask: true };
-      calls.enqueue(
-        this.framework,
-        instance === undefined ? request : { ...request, instance, revocable: undefined },
-      );
-    }
+    for (const task of requests) calls.enqueue(this.framework, this.toPendingRequest(task));
+  }
+
+  amendRequest(task: PlacementRequest): void {
+    this.kernel.allocator.amend(this.toPendingRequest(task));
+  }
+
+  listBackfillReservations(): readonly BackfillReservation[] {
+    return this.kernel.allocator.reservations.all
+      .filter(({ request }) => request.isBundled && request.instance === undefined)
+      .map(({ request: { requestId, constraints }, plan }) => {
+        const hostnames = [...plan.claims.keys()].flatMap((pool) => pool.lastKnown?.hostname ?? []);
+        return { requestId, constraints, hostnames };
+      });
+  }
+
+  private toPendingRequest(task: PlacementRequest): PendingRequest {
+    const { calls, allocator, volumes } = this.kernel;
+    const id = task.id as string as RequestId;
+    let request = calls.createRequest(this.framework, id, task.requested, task);
+    const placeId = allocator.instances.listener?.findPlaceId(id);
+    const names = task.requested.volumes;
+    const hold = names && volumes.findHold(names, request.user, placeId !== undefined);
+    if (hold) request = { ...request, constraints: [hold, ...request.constraints] };
+    const instance = placeId === undefined ? undefined : { placeId, isTask: true };
+    return instance === undefined ? request : { ...request, instance, revocable: undefined };
   }
 
   onPlaced(placements: readonly Placement[]): boolean {

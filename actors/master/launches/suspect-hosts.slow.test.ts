@@ -5,6 +5,7 @@ import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { assessHealth } from '#protocol/cluster/health.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { AGED_MS } from '../scheduling/backfill/aging.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
 /** How an attempt fails. Without `afterMs`, its command does not start. */
@@ -173,6 +174,101 @@ describe('one bad host of three', () => {
     lab.cluster.run(20_000);
     expect(lab.countLaunchesMax()).toBe(launches);
     expect(lab.listEnds(ids).includes('TASK_FAILED')).toBe(launches === 1);
+  });
+});
+
+describe('a backfill reservation', () => {
+  /**
+   * Host 0 has one free cpu, and the others none. Each host becomes free after its time in `seconds`,
+   * which is the time limit of its job.
+   */
+  function createBusyLab(...seconds: number[]) {
+    const lab = createLab();
+    const { cluster } = lab;
+    lab.fail = (host, _id, name) => {
+      if (name === 'busy') return { afterMs: seconds[host]! * 1000, state: 'TASK_FINISHED' };
+      return name === 'small' ? exit : undefined;
+    };
+    const busy = seconds.map((timeoutSeconds, host) => {
+      const resources = { cpus: host === 0 ? 1 : 2 };
+      return cluster.submit({ name: 'busy', timeoutSeconds, resources, ...pinTo(host) });
+    });
+    return {
+      ...lab,
+      freeHost0: () => cluster.ask('task.kill', { taskId: busy[0] }),
+      submitLarge: () => cluster.submit({ name: 'large', resources: { cpus: 2 } }),
+      /** Three short jobs fail on host 0. Their priority lets them pass a reservation's holder. */
+      suspectHost0(priority = 0) {
+        const request = { timeoutSeconds: 1, requeue: false, priority };
+        for (const _ of [1, 2, 3]) cluster.submit({ name: 'small', ...request });
+        cluster.run(1_000);
+        const taskId = cluster.submit({ name: 'probe', ...request });
+        cluster.run(100);
+        expect(JSON.stringify(cluster.ask('task.explain', { taskId }))).toContain('in a row');
+        cluster.ask('task.kill', { taskId });
+      },
+    };
+  }
+
+  test('is kept when its host becomes suspect', () => {
+    const { cluster, launches, submitLarge, suspectHost0 } = createBusyLab(10, 1000, 1000);
+    const large = submitLarge();
+    suspectHost0();
+    cluster.run(10_000);
+    expect(launches.get(large)).toEqual([0]);
+  });
+
+  test('is kept when its host becomes suspect again', () => {
+    const { cluster, launches, submitLarge, suspectHost0 } = createBusyLab(45, 1000, 1000);
+    suspectHost0();
+    const large = submitLarge();
+    cluster.run(33_000);
+    suspectHost0();
+    cluster.run(10_000);
+    expect(launches.get(large)).toEqual([0]);
+  });
+
+  test('on a sound host is kept when a suspect one becomes free', () => {
+    const lab = createBusyLab(1000, 10, 1000);
+    const large = lab.submitLarge();
+    lab.suspectHost0();
+    lab.freeHost0();
+    lab.cluster.run(10_000);
+    expect(lab.launches.get(large)).toEqual([1]);
+  });
+
+  test('that an aged job gets during a pause is on a sound host', () => {
+    const { cluster, submitLarge, suspectHost0 } = createBusyLab(100_000, 200_000, 300_000);
+    const large = submitLarge();
+    cluster.run(2_000);
+    suspectHost0(5);
+    cluster.world.clock.wallOffsetMs += AGED_MS;
+    cluster.run(3_000);
+    const { data } = cluster.coord.nodes.get(`${treePaths.backfill}/reservations`)!;
+    expect(JSON.parse(Buffer.from(data).toString())).toEqual([[large, [getAgentId(1)]]]);
+  });
+
+  test('that is lost during a pause keeps its job from the host no longer than that', () => {
+    const lab = createBusyLab(1000, 500, 1000);
+    const large = lab.submitLarge();
+    lab.suspectHost0();
+    lab.cluster.submit({ name: 'urgent', resources: { cpus: 2 }, priority: 5, ...pinTo(1) });
+    lab.freeHost0();
+    lab.cluster.run(20_000);
+    expect(lab.launches.get(large)).toBeUndefined();
+    lab.cluster.run(12_000);
+    expect(lab.launches.get(large)).toEqual([0]);
+  });
+
+  test('does not lead a whole queue to a bad host', () => {
+    const lab = createBadLab();
+    lab.cluster.ask('policy.set', { policy: 'fcfs', strict: true });
+    const ids = lab.submitArray({ timeoutSeconds: 10, resources: { cpus: 2 } });
+    lab.cluster.run(25_000);
+    // Three make it suspect, and one more may have reserved it by then.
+    expect(lab.agents[0]!.started.length).toBeLessThanOrEqual(4);
+    lab.cluster.run(25_000);
+    expect(lab.listEnds(ids)).toEqual(['TASK_FINISHED']);
   });
 });
 

@@ -13,7 +13,11 @@ import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import type { EndedRun, SuspectHosts } from '../../client/system/launch-host.ts';
+import {
+  type EndedRun,
+  SUSPECT_REASON,
+  type SuspectHosts,
+} from '../../client/system/launch-host.ts';
 import { RecordStore, ROOT } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock } from '../../ports/actor.ts';
@@ -32,6 +36,8 @@ const SUSPICIONS_MAX = 10_000;
 const FAILURES_MAX = 100;
 /** With the longest names, this many still fit in a znode. */
 const PROBLEMS_STORED_MAX = 500;
+/** Joins the parts of a key. No name has a line feed. */
+const SEPARATOR = '\n';
 
 const storedSuspicion = z.object({
   owner: z.string(),
@@ -58,7 +64,10 @@ export class SuspectHostTracker implements SuspectHosts {
   private readonly clock: Clock;
   private readonly agents: AgentRegistry;
   private readonly suspicions = new BoundedMap<string, Suspicion>(SUSPICIONS_MAX);
-  /** By owner: the key in `agents.avoided` of the agents that their tasks avoid now. */
+  /**
+   * By owner: the key in `agents.avoided` of the agents that their tasks avoid now. Its parts are the
+   * owner and the hosts.
+   */
   private avoidedKeys = new Map<string, string>();
   /** What we have entered in `agents.avoided`. */
   private published = new Map<string, readonly [AgentId, key: string]>();
@@ -91,8 +100,16 @@ export class SuspectHostTracker implements SuspectHosts {
   findConstraint(owner: string): Constraint | undefined {
     const equals = this.avoidedKeys.get(owner);
     if (equals === undefined) return undefined;
-    const because = "its owner's tasks have failed there in a row";
-    return { attribute: 'prerequisite', equals, requirement: 'prerequisite', because };
+    return {
+      attribute: 'prerequisite',
+      equals,
+      requirement: 'prerequisite',
+      because: SUSPECT_REASON,
+    };
+  }
+
+  listAvoided(owner: string): readonly string[] {
+    return this.avoidedKeys.get(owner)?.split(SEPARATOR).slice(1) ?? [];
   }
 
   recordFailure({ owner, task, stagedAtMs, durationMs }: EndedRun, hostname: string): number {
@@ -201,9 +218,8 @@ export class SuspectHostTracker implements SuspectHosts {
   }
 }
 
-/** No name has a line feed. */
 function toKey(first: string, second: string): string {
-  return `${first}\n${second}`;
+  return `${first}${SEPARATOR}${second}`;
 }
 
 function countFailures({ failures, evidence }: Suspicion): number {

@@ -47,6 +47,7 @@ import { listLaunched } from './launches.ts';
 import type { MetricsCollector } from './metrics.ts';
 import { toPrefetchedId } from './prefetcher.ts';
 import { hasStepServers, listPrerequisites } from './prerequisites.ts';
+import type { ReservationHolders } from './reservation-holders.ts';
 import type { ResourceRequests } from './resource-requests.ts';
 import type { SecondTries } from './second-tries.ts';
 import {
@@ -68,6 +69,7 @@ export interface AttemptControllerDeps {
   readonly launches: LaunchHost;
   readonly requests: ResourceRequests;
   readonly secondTries: SecondTries;
+  readonly reservationHolders: ReservationHolders;
   readonly observer: TaskObserver;
   readonly serviceHost: ServiceHost;
 }
@@ -239,8 +241,11 @@ export class AttemptController implements LaunchListener {
    * request did not exclude the agent.
    */
   private isAvoided(task: Task, ranks: readonly TaskPlacement[]): boolean {
-    const { launches } = this.deps;
-    const isSuspect = ranks.some(({ agentId }) => launches.suspects.isAvoided(task.owner, agentId));
+    const { launches, reservationHolders } = this.deps;
+    // The request of a reservation's holder is always up to date about suspect hosts.
+    const isSuspect =
+      !reservationHolders.has(task) &&
+      ranks.some(({ agentId }) => launches.suspects.isAvoided(task.owner, agentId));
     if (isSuspect && findSuspectsConstraint(launches, task) !== undefined) return true;
     if (launches.obstacles.isEmpty) return false;
     const prerequisites = listPrerequisites(launches, task);

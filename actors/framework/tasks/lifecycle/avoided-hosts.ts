@@ -1,6 +1,6 @@
 /** Keeps a task from the hosts on which it, or its owner's other tasks, have failed (decision 157). */
 
-import type { LaunchHost } from '#actors/client/system/launch-host.ts';
+import { type LaunchHost, SUSPECT_REASON } from '#actors/client/system/launch-host.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { isSender } from '#protocol/tasks/notification-senders.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
@@ -13,25 +13,50 @@ export function isJob({ request }: Task): boolean {
   return findServiceName(request) === undefined && !isSender(request);
 }
 
-/** Returns the constraints that the task's resource request needs beyond its own. */
-export function listAvoidingConstraints(host: LaunchHost, task: Task): Constraint[] {
+/**
+ * Returns the constraints that the task's resource request needs beyond its own. `exclusions` are
+ * those of `excludeSuspects`, and take the place of the constraint against all suspect hosts.
+ */
+export function listAvoidingConstraints(
+  host: LaunchHost,
+  task: Task,
+  exclusions?: readonly Constraint[],
+): Constraint[] {
   // Only that host's agent can kill the earlier attempt, and it does so before it takes a launch.
   if (task.overlap?.hasFailed) {
     const because = 'it waits for the host on which an earlier attempt may still run';
     return [{ attribute: 'hostname', equals: task.overlap.hostname, because }];
   }
-  const own = task.failedOn === undefined ? [] : [excludeHost(task.failedOn)];
-  const suspects = findSuspectsConstraint(host, task);
-  return suspects === undefined ? own : [...own, suspects];
+  return listOwnExclusions(task).concat(exclusions ?? findSuspectsConstraint(host, task) ?? []);
 }
 
 /** Returns undefined unless the task can do without the hosts that are suspect for its owner. */
 export function findSuspectsConstraint(host: LaunchHost, task: Task): Constraint | undefined {
   const suspects = host.suspects.findConstraint(task.owner);
+  return suspects && mayAvoid(host, task, [suspects]) ? suspects : undefined;
+}
+
+/** Like `findSuspectsConstraint`, but names each suspect host, except those in `spared`. */
+export function excludeSuspects(
+  host: LaunchHost,
+  task: Task,
+  spared: readonly string[],
+): Constraint[] {
+  const exclusions = host.suspects
+    .listAvoided(task.owner)
+    .filter((hostname) => !spared.includes(hostname))
+    .map((not) => ({ attribute: 'hostname', not, because: SUSPECT_REASON }));
+  return exclusions.length > 0 && mayAvoid(host, task, exclusions) ? exclusions : [];
+}
+
+function mayAvoid(host: LaunchHost, task: Task, suspects: readonly Constraint[]): boolean {
   // After an overlap the request names one host, and would be placed and refused there in each turn.
-  if (suspects === undefined || !isJob(task) || task.overlap?.hasFailed) return undefined;
-  const own = task.failedOn === undefined ? [] : [excludeHost(task.failedOn)];
-  return couldRunWith(host, task, [...own, suspects]) ? suspects : undefined;
+  if (!isJob(task) || task.overlap?.hasFailed) return false;
+  return couldRunWith(host, task, [...listOwnExclusions(task), ...suspects]);
+}
+
+function listOwnExclusions({ failedOn }: Task): Constraint[] {
+  return failedOn === undefined ? [] : [excludeHost(failedOn)];
 }
 
 export function couldRunWithout(host: LaunchHost, task: Task, hostname: string): boolean {

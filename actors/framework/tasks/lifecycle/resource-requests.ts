@@ -4,6 +4,7 @@ import type { LaunchHost, PlacementRequest } from '#actors/client/system/launch-
 import type { Clock } from '#actors/ports/actor.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
 import { getBorrowsAfterMs, toLendingFields } from '../model/revocable.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import { listAvoidingConstraints } from './avoided-hosts.ts';
@@ -55,6 +56,14 @@ export class ResourceRequests {
     if (task.requestState !== 'unsent') this.unsent.push(task);
     task.requestState = 'unsent';
     if (getSubmittedTask(task).directoryAgents !== undefined) this.tasksWithDirectory.add(task);
+  }
+
+  /**
+   * Changes which suspect hosts a sent request excludes, at once and without ending its backfill
+   * reservation. Without `exclusions`, it avoids them as any other request.
+   */
+  amend(task: Task, exclusions?: readonly Constraint[]): void {
+    this.host.amendRequest(toPlacementRequest(this.host, task, this.lostTasks, exclusions));
   }
 
   /** Withdraws the task's request, unless it has already been placed. */
@@ -109,11 +118,16 @@ export function hasRequest(task: Task): boolean {
   return task.requestState !== undefined;
 }
 
-function toPlacementRequest(host: LaunchHost, task: Task, lostTasks: LostTasks): PlacementRequest {
+function toPlacementRequest(
+  host: LaunchHost,
+  task: Task,
+  lostTasks: LostTasks,
+  exclusions?: readonly Constraint[],
+): PlacementRequest {
   const { id, order, element } = task;
   const { revocable, hasImage } = toLendingFields(task);
   const requested = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
-  const more = listAvoidingConstraints(host, task);
+  const more = listAvoidingConstraints(host, task, exclusions);
   for (const not of lostTasks.listExcludedHosts(task)) more.push({ ...SEPARATION, not });
   if (!host.obstacles.isEmpty)
     more.push(...host.obstacles.listConstraints(listPrerequisites(host, task)));

@@ -230,6 +230,20 @@ export class Allocator implements LedgerListener {
     this.backfiller.onEnqueued(entry);
   }
 
+  /**
+   * Replaces a pending request by one with other constraints. Its backfill reservation keeps its rank,
+   * and moves only if they exclude its agents.
+   */
+  amend(request: PendingRequest): void {
+    const { pending, reservations } = this;
+    const earlier = pending.get(request.requestId);
+    if (earlier === undefined) return;
+    pending.remove(earlier);
+    this.enqueue(request);
+    reservations.amend(request, pending.get(request.requestId)!.group.requestClass);
+    this.backfiller.requestPass();
+  }
+
   /** Returns whether the request was pending. */
   dequeue(requestId: RequestId): boolean {
     const entry = this.pending.get(requestId);

@@ -227,6 +227,15 @@ export class BackfillReservations {
     return true;
   }
 
+  /** Passes a reservation on to the request that has replaced its own, and plans it again. */
+  amend(request: PendingRequest, demand: Demand): void {
+    this.reservations = this.reservations.map((one) =>
+      one.request.requestId === request.requestId ? { ...one, request, demand } : one,
+    );
+    this.isStale = true;
+    this.replan();
+  }
+
   /** Ends the reservations that match. */
   remove(matches: (reservation: Reservation) => boolean): void {
     if (!this.reservations.some(matches)) return;
