@@ -244,8 +244,32 @@ describe('a backfill reservation', () => {
     suspectHost0(5);
     cluster.world.clock.wallOffsetMs += AGED_MS;
     cluster.run(3_000);
-    const { data } = cluster.coord.nodes.get(`${treePaths.backfill}/reservations`)!;
-    expect(JSON.parse(Buffer.from(data).toString())).toEqual([[large, [getAgentId(1)]]]);
+    const readReservations = () => {
+      const { data } = cluster.coord.nodes.get(`${treePaths.backfill}/reservations`)!;
+      return JSON.parse(Buffer.from(data).toString());
+    };
+    expect(readReservations()).toEqual([[large, [getAgentId(1)]]]);
+    // The job has kept its age, so it gets a reservation again after it was outranked.
+    cluster.run(30_000);
+    cluster.submit({ name: 'urgent', priority: 5 });
+    cluster.run(5_000);
+    expect(readReservations()).toEqual([[large, [getAgentId(0)]]]);
+  });
+
+  test('keeps its job from no host if all are suspect', () => {
+    const lab = createLab(2);
+    const { cluster } = lab;
+    lab.fail = (_host, _id, name) => (name === 'small' ? exit : { afterMs: 1e6 });
+    const [, taskId] = [0, 1].map((host) =>
+      cluster.submit({ name: 'busy', timeoutSeconds: 1000 + host * 1000, ...pinTo(host) }),
+    );
+    const large = cluster.submit({ name: 'large', resources: { cpus: 2 } });
+    const request = { timeoutSeconds: 1, requeue: false, resources: { cpus: 0.5 } };
+    cluster.submit({ name: 'small', array: { indices: '1-16' }, ...request });
+    cluster.run(1_000);
+    cluster.ask('task.kill', { taskId });
+    cluster.run(1_000);
+    expect(lab.launches.get(large)).toEqual([1]);
   });
 
   test('that is lost during a pause keeps its job from the host no longer than that', () => {

@@ -33,7 +33,9 @@ export function listAvoidingConstraints(
 /** Returns undefined unless the task can do without the hosts that are suspect for its owner. */
 export function findSuspectsConstraint(host: LaunchHost, task: Task): Constraint | undefined {
   const suspects = host.suspects.findConstraint(task.owner);
-  return suspects && mayAvoid(host, task, [suspects]) ? suspects : undefined;
+  // After an overlap the request names one host, and would be placed and refused there in each turn.
+  if (suspects === undefined || !isJob(task) || task.overlap?.hasFailed) return undefined;
+  return couldRunWith(host, task, [...listOwnExclusions(task), suspects]) ? suspects : undefined;
 }
 
 /** Like `findSuspectsConstraint`, but names each suspect host, except those in `spared`. */
@@ -42,17 +44,11 @@ export function excludeSuspects(
   task: Task,
   spared: readonly string[],
 ): Constraint[] {
-  const exclusions = host.suspects
+  if (findSuspectsConstraint(host, task) === undefined) return [];
+  return host.suspects
     .listAvoided(task.owner)
     .filter((hostname) => !spared.includes(hostname))
     .map((not) => ({ attribute: 'hostname', not, because: SUSPECT_REASON }));
-  return exclusions.length > 0 && mayAvoid(host, task, exclusions) ? exclusions : [];
-}
-
-function mayAvoid(host: LaunchHost, task: Task, suspects: readonly Constraint[]): boolean {
-  // After an overlap the request names one host, and would be placed and refused there in each turn.
-  if (!isJob(task) || task.overlap?.hasFailed) return false;
-  return couldRunWith(host, task, [...listOwnExclusions(task), ...suspects]);
 }
 
 function listOwnExclusions({ failedOn }: Task): Constraint[] {

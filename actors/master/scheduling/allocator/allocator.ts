@@ -231,17 +231,17 @@ export class Allocator implements LedgerListener {
   }
 
   /**
-   * Replaces a pending request by one with other constraints. Its backfill reservation keeps its rank,
-   * and moves only if they exclude its agents.
+   * Replaces a pending request by one with other constraints. It keeps its age and a nomination
+   * for preempted resources. Its backfill reservation moves only if they exclude its agents.
    */
   amend(request: PendingRequest): void {
-    const { pending, reservations } = this;
-    const earlier = pending.get(request.requestId);
+    const earlier = this.pending.get(request.requestId);
     if (earlier === undefined) return;
-    pending.remove(earlier);
-    this.enqueue(request);
-    reservations.amend(request, pending.get(request.requestId)!.group.requestClass);
-    this.backfiller.requestPass();
+    this.version += 1;
+    this.pending.remove(earlier);
+    const entry = this.pending.add(request, earlier.priority);
+    this.activateQueue(entry.group.queue);
+    this.backfiller.onAmended(earlier, entry);
   }
 
   /** Returns whether the request was pending. */

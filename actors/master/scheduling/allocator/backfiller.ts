@@ -113,6 +113,12 @@ export class Backfiller {
     if (reservations.all.some((one) => outranks(request, one.request))) this.outranking.push(entry);
   }
 
+  onAmended(earlier: QueueEntry, entry: QueueEntry): void {
+    this.ages.transfer(earlier, entry);
+    this.deps.reservations.amend(entry.request, entry.group.requestClass);
+    this.isPassDue = true;
+  }
+
   /** Returns where the request can start now without delaying a reservation. */
   findPlacement({ request, group }: QueueEntry): readonly ResourcePool[] | undefined {
     const { reservations } = this.deps;

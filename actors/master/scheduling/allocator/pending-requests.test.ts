@@ -114,3 +114,14 @@ describe('no two tasks of a kind violate their spread constraint', () => {
     expect(master.placed()).toEqual(['w2']);
   });
 });
+
+test('an amended request stays nominated for preempted resources', () => {
+  const master = new SmallMaster('capacity');
+  const { allocator } = master;
+  const nominated = createRequest('nominated', { cpus: 4 });
+  master.enqueue(nominated, createRequest('urgent', { cpus: 3 }, { priority: 5 }));
+  allocator.pending.nominate(allocator.pending.get(nominated.requestId)!.group, 1);
+  allocator.amend({ ...nominated, constraints: [{ attribute: 'hostname', not: 'b' }] });
+  master.addAgent(createAgent('a'));
+  expect(master.placed()).toEqual(['nominated']);
+});

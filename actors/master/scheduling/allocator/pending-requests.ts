@@ -66,14 +66,14 @@ export class PendingRequests {
     return Array.from(this.promotions.get(agentId) ?? [], (id) => this.entries.get(id)!);
   }
 
-  add(request: PendingRequest): QueueEntry {
+  add(request: PendingRequest, priority = request.priority): QueueEntry {
     const { requestId, frameworkId, role, promotes } = request;
     assert(!this.entries.has(requestId), `request ${requestId} is already pending`);
     const requestClass = this.getOrCreateClass(request);
     const group =
       findGroupAmongFew(requestClass, request) ??
       this.getOrCreateGroup(this.getOrCreateQueue(frameworkId, role), requestClass, request);
-    const entry = new QueueEntry(request, group);
+    const entry = new QueueEntry(request, group, priority);
     this.entries.set(requestId, entry);
     group.add(entry);
     if (group.first === entry) group.queue.refresh(group);

@@ -22,6 +22,12 @@ export class AgeTracker<Entry extends { readonly order: number }> {
     this.listFirsts = listFirsts;
   }
 
+  /** Gives `entry` the age of the one that it replaces. */
+  transfer(earlier: Entry, entry: Entry): void {
+    const sinceMs = this.firstSinceMs.get(earlier);
+    if (sinceMs !== undefined) this.firstSinceMs.set(entry, sinceMs);
+  }
+
   /** Returns the aged requests in order of submission. Some may have left the queue just now. */
   list(nowMs: number): readonly Entry[] {
     if (Math.abs(nowMs - this.scannedAtMs) < SCAN_INTERVAL_MS) return this.aged;
