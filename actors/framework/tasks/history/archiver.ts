@@ -110,7 +110,8 @@ export class Archiver {
     this.confirmAtMs = this.nowMs + CONFIRM_INTERVAL_MS;
     const { replica, bundled, reportUse } = this.deps;
     const compacts = bundled.isEnabled('compactedHistory');
-    if (bundled.mayLead()) replica.confirmUse({ ...reportUse(), compacts, epoch: bundled.epoch });
+    const position = { epoch: bundled.epoch, serial: this.serial };
+    if (bundled.mayLead()) replica.confirmUse({ ...reportUse(), compacts, ...position });
   }
 
   private startBatch(): void {

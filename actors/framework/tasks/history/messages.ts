@@ -45,6 +45,8 @@ export const message = z.discriminatedUnion('type', [
     use: z
       .object({
         epoch: number,
+        /** The last record that the leader had numbered when it made this report. */
+        serial: number,
         nowMs: number,
         inUse: numberRanges,
         compacts: z.boolean().optional(),

@@ -1,7 +1,9 @@
 /** Tasks that ended more than seven days ago, as users and other masters see them. */
 import { afterEach, expect, test, vi } from 'vitest';
+import { getTrustedClock } from '#actors/core/retention-clock.ts';
 import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
 import { unpack } from '#protocol/core/codec.ts';
+import type { MasterId } from '#protocol/core/ids.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import { DAY_MS } from '#protocol/tasks/history-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
@@ -10,6 +12,7 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import { MemoryHistory } from './memory-store.ts';
 import type { ReplicaStatus } from './messages.ts';
 import type { HistoryLimits } from './options.ts';
+import { HistoryReplica } from './replica.ts';
 
 let cluster: SmallCluster;
 afterEach(() => expect(cluster.crashes).toEqual([]));
@@ -64,6 +67,25 @@ test('an old task is listed for three years, and says why it cannot run again', 
     expect(message).toMatch(/dropped its script, environment and files/);
   pass(2);
   expect(list()).toEqual([]);
+});
+
+test.each([
+  ['a deposed leader', (epoch: number) => ({ epoch: epoch - 1, serial: 9 }), 1],
+  ['the time before its archiving', (epoch: number) => ({ epoch, serial: 0 }), 1],
+  ['the time after it', (epoch: number) => ({ epoch, serial: 1 }), 0],
+])('a task that seems old, under a report from %s', (_, getPosition, kept) => {
+  const { history } = start();
+  const record = history.get(archive())!;
+  const { clock } = cluster.world;
+  const store = new MemoryHistory((run) => clock.after(1, run));
+  const ports = { ...cluster.world.ports('standby'), history: store };
+  const options = { cluster: 'other', masterId: 'standby' as MasterId };
+  const replica = new HistoryReplica(ports, options);
+  vi.spyOn(getTrustedClock(ports), 'nowMs').mockReturnValue(ports.clock.wallMs());
+  replica.confirmUse({ ...getPosition(record.epoch), nowMs: ports.clock.wallMs(), inUse: [] });
+  replica.write([{ ...record, endedAtMs: 0 }], history.summary().watermarks[0], () => undefined);
+  cluster.run(70_000);
+  expect(store.summary().tasks).toBe(kept);
 });
 
 test('a reused key runs again, and each array keeps its own elements', () => {

@@ -67,7 +67,7 @@ export class HistoryReplica {
   /** When each damaged record was first announced. */
   private damagedSinceMs = new Map<string, number>();
   /** A leader's last report. Nothing expires beyond its time, so without a leader all is kept. */
-  private use: UseReport & { atMs: number } = { epoch: 0, nowMs: 0, inUse: [], atMs: 0 };
+  private use: UseReport & { atMs: number } = { epoch: 0, serial: 0, nowMs: 0, inUse: [], atMs: 0 };
   /** The report of this master's own leadership, until it is announced. */
   private unannouncedUse: UseReport | undefined;
   private failure: string | undefined;
@@ -150,7 +150,8 @@ export class HistoryReplica {
     const { log } = this.ports;
     const { timeMs, fullMs, bytesMax } = this.historyLimits;
     const { inUse, compacts } = this.use;
-    const nowMs = this.expiryNowMs;
+    const watermarks = this.store.summary().watermarks.concat(watermark ?? []);
+    const nowMs = watermarks.some((one) => isAfterReport(one, this.use)) ? 0 : this.expiryNowMs;
     const ages = {
       nowMs,
       oldestMs: nowMs - timeMs,
@@ -380,6 +381,19 @@ export class HistoryReplica {
       pack({ ...outgoing, format: formatVersions.masterProtocol }),
     );
   }
+}
+
+/**
+ * Whether the watermark has records that were archived after the report: it comes from a deposed
+ * leader, or we have missed the next one. The report cannot say whether those are in use, and they
+ * may look old, because an agent's clock gave them their end times. So nothing expires by it.
+ *
+ * A restored cluster may have a lower epoch than its history. That holds up expiry only until the
+ * watermark's own time.
+ */
+function isAfterReport({ epoch, upTo, untilMs }: Watermark, report: UseReport): boolean {
+  const isLater = epoch === report.epoch ? upTo > report.serial : epoch > report.epoch;
+  return isLater && untilMs > report.nowMs;
 }
 
 /** Returns the serial up to which a replica has the records of an epoch. */
