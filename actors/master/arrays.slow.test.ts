@@ -254,6 +254,20 @@ describe('maxFails', () => {
     expect(cluster.crashes).toEqual([]);
   });
 
+  test('does not count an element that reaches its deadline between two attempts', () => {
+    const world = started({ cpus: 2, ends: false });
+    const { cluster, submit } = world;
+    const retry = { attempts: 2, delaySeconds: 60 };
+    const id = submit({ indices: '1-2', maxFails: 0 }, { retry });
+    fail(world, `${id}_1`);
+    const deadlineAtMs = world.agent.ports.clock.wallMs() + 1_000;
+    cluster.ask('task.change', { taskId: `${id}_1`, changes: { deadlineAtMs } });
+    cluster.run(3_000);
+    expect(cluster.get(`${id}_1`).reason).toBe('REASON_DEADLINE_REACHED');
+    expect(cluster.get(id).array).toMatchObject({ running: 1, unsuccessful: 1 });
+    expect(world.agent.killed).toEqual([]);
+  });
+
   test('can be removed, and takes effect at once when it is lowered', () => {
     const world = started({ cpus: 1, ends: false });
     const { cluster, submit } = world;

@@ -415,7 +415,9 @@ function exceedsMaxFails({ request, array }: Task): boolean {
 
 /** Whether an ended element failed by itself: it was not killed on request, and it has run. */
 function hasFailed({ chart, attempts, reason }: Task): boolean {
-  const wasKilled = chart.context.killRequested || reason === 'REASON_TASK_KILLED';
+  // An element that is killed between two attempts ends at once, and records no request.
+  const killReasons = ['REASON_TASK_KILLED', 'REASON_DEADLINE_REACHED', 'REASON_LEASE_ENDED'];
+  const wasKilled = chart.context.killRequested || killReasons.includes(reason ?? '');
   return chart.state !== 'TASK_FINISHED' && attempts > 0 && !wasKilled;
 }
 
