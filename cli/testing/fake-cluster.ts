@@ -38,6 +38,8 @@ export class FakeCluster {
    */
   readonly replies: Record<string, Respond> = {};
   readonly requests: { readonly subject: string; readonly request: Record<string, unknown> }[] = [];
+  /** For how long the last request to each endpoint would have been retried, unless by default. */
+  readonly retryTimeoutsMs = new Map<string, number | undefined>();
   /** The replies to `quorum.state`. */
   coords: readonly CoordReport[] = [];
   reachable = true;
@@ -149,7 +151,8 @@ export class FakeCluster {
           },
         },
       },
-      call: async (name, request) => {
+      call: async (name, request, options) => {
+        this.retryTimeoutsMs.set(name, options?.retryTimeoutMs);
         this.requests.push({ subject: name, request: request as Record<string, unknown> });
         const respond = this.replies[name];
         if (respond === undefined)

@@ -50,3 +50,15 @@ test("an element that was not retried is still found by its array's name", async
   expect(await awaited('sweep_1', [{ ...retry, request }], others)).toEqual(['first_1']);
   expect(await awaited('sweep_3', [{ ...retry, request }], others)).toEqual(['second_3']);
 });
+
+test.each([
+  [[], 30_000],
+  [['--timeout', '1h'], 30_000],
+  [['--timeout', '5'], undefined],
+])('with %j, the lookup is retried for %s ms', async (options, expected) => {
+  const cluster = new FakeCluster();
+  cluster.replies['task.get'] = () => task('running', 'a', 1);
+  cluster.replies['task.wait'] = () => ({ ended: true, tasks: [] });
+  await cluster.run('wait', ...options, 'running');
+  expect([...cluster.retryTimeoutsMs]).toContainEqual(['task.get', expected]);
+});

@@ -16,7 +16,7 @@ import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { findLiveTask, listTasks, RECENT_MS, resolveElements } from '../../tasks/lookup.ts';
-import { waitForResults, waitForTasks } from '../../tasks/requests.ts';
+import { SUBMIT, waitForResults, waitForTasks } from '../../tasks/requests.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 
 interface Options {
@@ -61,7 +61,14 @@ async function runWait(
   const { connection } = context;
   const untilMs = connection.ports.clock.monotonicMs() + timeout * 1000;
   const named = new Set<string>();
-  for (const word of words) for (const id of await resolveTaskIds(connection, word)) named.add(id);
+  // The command may start during a failover, which can outlast a request's default retries. The
+  // lookups then wait as long as a submission, unless the user's own timeout is shorter.
+  const retry = timeout * 1000 < SUBMIT.retryTimeoutMs! ? {} : SUBMIT;
+  const lookups: Connection = {
+    ...connection,
+    call: (name, request, options) => connection.call(name, request, { ...retry, ...options }),
+  };
+  for (const word of words) for (const id of await resolveTaskIds(lookups, word)) named.add(id);
   const ids = [...named];
   if (any && ids.length > limits.tasksPerWait)
     throw new MesozooError(
