@@ -143,15 +143,15 @@ export async function connectCommand(
 }
 
 /**
- * Lets requests be retried for `OUTAGE_TIMEOUT_MS`. A caller that passes a timeout of 0 wants a
+ * Lets requests be retried for at least `timeoutMs`. A caller that passes a timeout of 0 wants a
  * single try, and keeps it.
  */
-function extendRetries(connection: Connection): Connection {
+export function extendRetries(connection: Connection, timeoutMs = OUTAGE_TIMEOUT_MS): Connection {
   return {
     ...connection,
     call: (name, request, options = {}) => {
-      const { retryTimeoutMs: ownMs = OUTAGE_TIMEOUT_MS } = options;
-      const retryTimeoutMs = ownMs === 0 ? 0 : Math.max(ownMs, OUTAGE_TIMEOUT_MS);
+      const { retryTimeoutMs: ownMs = timeoutMs } = options;
+      const retryTimeoutMs = ownMs === 0 ? 0 : Math.max(ownMs, timeoutMs);
       return connection.call(name, request, { ...options, retryTimeoutMs });
     },
   };

@@ -12,7 +12,7 @@ import type { Connection } from '#runtime/nats/client-connection.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
-import { type CommandDeps, setAction } from '../../core/run-command.ts';
+import { type CommandDeps, extendRetries, setAction } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { findLiveTask, listTasks, RECENT_MS, resolveElements } from '../../tasks/lookup.ts';
@@ -63,11 +63,8 @@ async function runWait(
   const named = new Set<string>();
   // The command may start during a failover, which can outlast a request's default retries. The
   // lookups then wait as long as a submission, unless the user's own timeout is shorter.
-  const retry = timeout * 1000 < SUBMIT.retryTimeoutMs! ? {} : SUBMIT;
-  const lookups: Connection = {
-    ...connection,
-    call: (name, request, options) => connection.call(name, request, { ...retry, ...options }),
-  };
+  const failoverMs = SUBMIT.retryTimeoutMs!;
+  const lookups = timeout * 1000 < failoverMs ? connection : extendRetries(connection, failoverMs);
   for (const word of words) for (const id of await resolveTaskIds(lookups, word)) named.add(id);
   const ids = [...named];
   if (any && ids.length > limits.tasksPerWait)
