@@ -107,6 +107,7 @@ export interface EndedRun {
   readonly durationMs: number;
 }
 
+/** What `explain` says of a host that a task avoids as suspect. */
 export const SUSPECT_REASON = "its owner's tasks have failed there in a row";
 
 /** Where an owner's tasks fail in a row. Implemented by master/launches/suspect-hosts.ts. */
@@ -114,7 +115,7 @@ export interface SuspectHosts {
   isAvoided(owner: string, agentId: AgentId): boolean;
   /** Returns a constraint that excludes the hosts which the owner's tasks avoid now, if any. */
   findConstraint(owner: string): Constraint | undefined;
-  /** Returns the names of those hosts. */
+  /** Returns the names of the hosts that the owner's tasks avoid now. */
   listAvoided(owner: string): readonly string[];
   /** Returns the number of the owner's failures in a row on that host. */
   recordFailure(run: EndedRun, hostname: string): number;

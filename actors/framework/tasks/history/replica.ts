@@ -384,9 +384,10 @@ export class HistoryReplica {
 }
 
 /**
- * Whether the watermark has records that were archived after the report: it comes from a deposed
- * leader, or we have missed the next one. The report cannot say whether those are in use, and they
- * may look old, because an agent's clock gave them their end times. So nothing expires by it.
+ * Whether the watermark has records that were archived after the report. That happens when the
+ * report comes from a deposed leader, or we have missed the next one. The report cannot say whether
+ * those records are in use, and they may look old, because an agent's clock gave them their end
+ * times. So no record expires by such a report.
  *
  * A restored cluster may have a lower epoch than its history. That holds up expiry only until the
  * watermark's own time.

@@ -47,10 +47,10 @@ export class ReservationHolders {
       // A new holder may have reserved a host that was suspect already, and must give that up.
       // Otherwise one task after another could go to a bad host, which is the first to be free.
       const needed = excludeSuspects(launches, task, current === undefined ? [] : hostnames);
-      // The ordinary constraint of a new holder must go even if it excludes nothing now, because it
-      // applies again in the host's next pause.
-      const hasOrdinary = !current && constraints.some((one) => one.requirement === 'prerequisite');
-      if (hasOrdinary || joinHostnames(needed) !== joinHostnames(current ?? []))
+      // A new holder's request may have the constraint of `findSuspectsConstraint`. That must go even
+      // if it excludes nothing now, because it applies again in the host's next pause.
+      const mayAvoidAll = !current && constraints.some((one) => one.requirement === 'prerequisite');
+      if (mayAvoidAll || joinHostnames(needed) !== joinHostnames(current ?? []))
         requests.amend(task, needed);
       this.exclusions.set(task, needed);
     }

@@ -60,7 +60,7 @@ export class ResourceRequests {
 
   /**
    * Changes which suspect hosts a sent request excludes, at once and without ending its backfill
-   * reservation. Without `exclusions`, it avoids them as any other request.
+   * reservation. Without `exclusions`, the request avoids them all, like one without a reservation.
    */
   amend(task: Task, exclusions?: readonly Constraint[]): void {
     this.host.amendRequest(toPlacementRequest(this.host, task, this.lostTasks, exclusions));

@@ -231,8 +231,8 @@ export class Allocator implements LedgerListener {
   }
 
   /**
-   * Replaces a pending request by one with other constraints. It keeps its age and a nomination
-   * for preempted resources. Its backfill reservation moves only if they exclude its agents.
+   * Replaces a pending request by one with other constraints. The new request keeps the age, the
+   * nomination for preempted resources, and the backfill reservation, which is planned again.
    */
   amend(request: PendingRequest): void {
     const earlier = this.pending.get(request.requestId);
