@@ -360,7 +360,8 @@ class PendingCluster:
         return self.__aenter__().__await__()
 
     async def __aenter__(self) -> Cluster:
-        self._cluster = Cluster(await self._connector.open(), self._name, self._retry_seconds)
+        connection = await self._connector.open(self._retry_seconds)
+        self._cluster = Cluster(connection, self._name, self._retry_seconds)
         self._cluster._restore = self._connector.restore
         return self._cluster
 
@@ -381,7 +382,8 @@ def connect(
 
     The first four arguments are the command's `--nats`, `--context`, `--config` and `--cluster`.
     `options`, such as `user` and `password`, go to nats.connect. Raises UNAVAILABLE, AUTH_FAILED or
-    BAD_ARGUMENT within seconds.
+    BAD_ARGUMENT within seconds. But on a host where mesozoo runs, a login with the Unix account
+    waits `retry_seconds` for a cluster that is busy or away.
     """
     address = resolve_address(
         servers, context, None if config is None else os.fspath(config), cluster

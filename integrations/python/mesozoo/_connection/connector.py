@@ -1,8 +1,8 @@
 """Opens a NATS connection, and keeps it usable.
 
 By default nats-py repeats a first connection for two minutes, even after a rejected password, and
-gives up for good after an outage of that length. We want the opposite: a first connection fails
-within seconds, and one that has once succeeded is retried for ever.
+gives up for good after an outage of that length. We want the opposite: a wrong address or login
+fails within seconds, and a connection that has once succeeded is retried for ever.
 """
 
 import asyncio
@@ -15,6 +15,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
+import nats.errors
 from nats.aio.client import Client
 
 from .._errors import MesozooError, refuse_argument
@@ -29,6 +30,8 @@ _ISSUED_LOGIN_SECONDS = 10
 _PAUSE_SECONDS = 0.25
 # A single rejection may come from a reload.
 _REJECTIONS_MAX = 2
+# An outage that lasts longer than a failover is logged.
+NOTICE_SECONDS = 15
 
 _log = logging.getLogger("mesozoo")
 # nats-py switches an open stream to TLS. Whenever the server closes it, asyncio then warns about
@@ -67,8 +70,28 @@ class Connector:
         # Since the last successful connection.
         self._rejections = 0
 
-    async def open(self) -> Client:
-        """Raises UNAVAILABLE, AUTH_FAILED or BAD_ARGUMENT."""
+    async def open(self, retry_seconds: float) -> Client:
+        """Raises UNAVAILABLE, AUTH_FAILED or BAD_ARGUMENT.
+
+        If the host's supervisor has issued or deferred a login, neither the address nor the login
+        is wrong: the cluster is busy or failing over. nats-py gives a server only two seconds, so
+        we keep trying for `retry_seconds`, as we do with a request.
+        """
+        started = time.monotonic()
+        is_logged = False
+        while True:
+            try:
+                return await self._log_in()
+            except MesozooError as error:
+                waited = time.monotonic() - started
+                if not (self._local and self._local.expects_cluster) or waited >= retry_seconds:
+                    raise
+                if waited >= NOTICE_SECONDS and not is_logged:
+                    is_logged = True
+                    _log.warning("mesozoo: still trying to connect: %s", error.message)
+            await asyncio.sleep(_PAUSE_SECONDS)
+
+    async def _log_in(self) -> Client:
         issued = await self._local.wait() if self._local else None
         until = time.monotonic() + (_ISSUED_LOGIN_SECONDS if issued else _RELOAD_SECONDS)
         while True:
@@ -85,7 +108,7 @@ class Connector:
         """Called while the connection is down. Returns it, or another in its place."""
         # A server closes the connection when its password is rotated.
         if connection.is_closed:
-            return await self.open()
+            return await self._log_in()
         # Without an answer, nats-py keeps reconnecting with the present login.
         if self._local:
             if issued := await self._local.renew():
@@ -153,6 +176,9 @@ class Connector:
                 await connection.close()
             if isinstance(error, ImportError):
                 raise refuse_argument("the login", 'run: pip install "nats-py[nkeys]"') from error
+            # The server has stalled, or closed the connection, right after the login.
+            if isinstance(error, nats.errors.FlushTimeoutError | nats.errors.ConnectionClosedError):
+                raise _describe_silence(address, error) from None
             # The failure that we have described is of no further use to the reader.
             error.__suppress_context__ = isinstance(error, MesozooError)
             raise

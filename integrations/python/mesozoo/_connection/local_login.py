@@ -45,6 +45,8 @@ class LocalLogin:
         self._membership = membership
         in_task = "local" if "MESOZOO_TASK_ID" in os.environ else None
         self._owner = os.environ.get("MESOZOO_OWNER") or in_task
+        # Whether the supervisor's latest answer was a login, or an error that says to try again.
+        self.expects_cluster = False
 
     @classmethod
     def find(cls, address: Address) -> "LocalLogin | None":
@@ -115,6 +117,7 @@ class LocalLogin:
 
     def _prove_account(self) -> Address | None:
         """Creates the directory that the supervisor names; its owner is the proof."""
+        self.expects_cluster = False
         try:
             with socket.socket(socket.AF_UNIX) as server, server.makefile() as lines:
                 server.settimeout(_PROOF_SECONDS)
@@ -135,8 +138,12 @@ class LocalLogin:
         if account is None:
             return None
         if error := reply.get("error"):
-            raise MesozooError(error["code"], error["message"], error["definite"])
-        return self._check_login(reply["login"], account) if reply.get("login") else None
+            refusal = MesozooError(error["code"], error["message"], error["definite"])
+            self.expects_cluster = is_transient(refusal)
+            raise refusal
+        issued = self._check_login(reply["login"], account) if reply.get("login") else None
+        self.expects_cluster = issued is not None
+        return issued
 
     def _check_login(self, login: Mapping[str, Any], account: str) -> Address | None:
         """Any account could run a fake login server, and hand out its own login or servers."""

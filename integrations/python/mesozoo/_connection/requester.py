@@ -15,14 +15,12 @@ from nats.aio.msg import Msg
 
 from .._errors import MesozooError, is_transient
 from .._values import Duration, to_json, to_seconds
-from .connector import escape_token
+from .connector import NOTICE_SECONDS, escape_token
 from .local_login import get_owner
 
 _REPLY_SECONDS = 6
 _PAUSE_SECONDS = 0.2
 _SERVER_CHECK_SECONDS = 2
-# An outage that lasts longer than a failover is logged.
-_NOTICE_SECONDS = 15
 
 _log = logging.getLogger("mesozoo")
 
@@ -79,7 +77,7 @@ class Requester:
                         await self._leave_server_without_leader()
                     if (waited := time.monotonic() - started) >= patience:
                         raise
-                    if waited >= _NOTICE_SECONDS and not self._is_outage_logged:
+                    if waited >= NOTICE_SECONDS and not self._is_outage_logged:
                         self._is_outage_logged = True
                         _log.warning("mesozoo: %s; still trying", error.message)
                 await asyncio.sleep(_PAUSE_SECONDS)
