@@ -7,6 +7,7 @@ import { compileCache, root } from '../cli/launcher/install.mjs';
 import { killLeftoverProcesses, runMarker } from './leftover-processes.mjs';
 
 const SLOWEST_FILES_SHOWN = 10;
+const FAILURE_END_CHARACTERS = 500;
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 const environment = {
@@ -78,10 +79,10 @@ export class TestRun {
       const { name, status: fileStatus, startTime, endTime, message, assertionResults } = result;
       const file = relative(root, name);
       this.#files.push({ file, seconds: (endTime - startTime) / 1000 });
-      if (message) this.#failures.push(`  ${file}\n    ${message.slice(0, 500)}`);
+      if (message) this.#failures.push(`  ${file}\n    ${abbreviate(message)}`);
       for (const { status, fullName, failureMessages } of assertionResults) {
         if (status === 'failed')
-          this.#failures.push(`  ${file}: ${fullName}\n    ${failureMessages[0]?.slice(0, 500)}`);
+          this.#failures.push(`  ${file}: ${fullName}\n    ${abbreviate(failureMessages[0])}`);
         // A failed hook also skips the tests of its file. Root is the only other condition.
         else if (status === 'skipped' && fileStatus !== 'failed')
           this.#skips.push(`Skipped, run the command as root: ${file}: ${fullName}`);
@@ -148,6 +149,16 @@ export class TestRun {
     if (status !== 0) this.#failures.push(`FAILED: ${title}`);
     return status === 0;
   }
+}
+
+/**
+ * Keeps both ends of a long failure message, and the top of its stack. The message of a failed
+ * command begins with the command, but ends with the cause.
+ */
+function abbreviate(failure = '') {
+  const text = failure.replace(/(\n +at .*)(\n +at .*)*$/, '$1');
+  if (text.length <= 2 * FAILURE_END_CHARACTERS) return text;
+  return `${text.slice(0, FAILURE_END_CHARACTERS)} […] ${text.slice(-FAILURE_END_CHARACTERS)}`;
 }
 
 /**
