@@ -382,8 +382,8 @@ def connect(
 
     The first four arguments are the command's `--nats`, `--context`, `--config` and `--cluster`.
     `options`, such as `user` and `password`, go to nats.connect. Raises UNAVAILABLE, AUTH_FAILED or
-    BAD_ARGUMENT within seconds. But on a host where mesozoo runs, a login with the Unix account
-    waits `retry_seconds` for a cluster that is busy or away.
+    BAD_ARGUMENT within seconds. But a login with the Unix account is tried for `retry_seconds`
+    while the host's supervisor runs and does not refuse it.
     """
     address = resolve_address(
         servers, context, None if config is None else os.fspath(config), cluster

@@ -28,6 +28,8 @@ _RELOAD_SECONDS = 1.5
 # A login that a joined host has just obtained must reach the servers of other hosts.
 _ISSUED_LOGIN_SECONDS = 10
 _PAUSE_SECONDS = 0.25
+# asyncio would wait 30 s for a stalled server to end TLS.
+_CLOSE_SECONDS = 1
 # A single rejection may come from a reload.
 _REJECTIONS_MAX = 2
 # An outage that lasts longer than a failover is logged.
@@ -73,9 +75,9 @@ class Connector:
     async def open(self, retry_seconds: float) -> Client:
         """Raises UNAVAILABLE, AUTH_FAILED or BAD_ARGUMENT.
 
-        If the host's supervisor has issued or deferred a login, neither the address nor the login
-        is wrong: the cluster is busy or failing over. nats-py gives a server only two seconds, so
-        we keep trying for `retry_seconds`, as we do with a request.
+        If the host's supervisor runs and does not refuse us, the cluster is probably busy or
+        failing over. nats-py gives a server only two seconds, so we begin further attempts for
+        `retry_seconds`, as we do with a request.
         """
         started = time.monotonic()
         is_logged = False
@@ -84,7 +86,8 @@ class Connector:
                 return await self._log_in()
             except MesozooError as error:
                 waited = time.monotonic() - started
-                if not (self._local and self._local.expects_cluster) or waited >= retry_seconds:
+                is_expected = self._local and self._local.expects_cluster
+                if not is_expected or error.code == "BAD_ARGUMENT" or waited >= retry_seconds:
                     raise
                 if waited >= NOTICE_SECONDS and not is_logged:
                     is_logged = True
@@ -168,12 +171,14 @@ class Connector:
             urls = [url.replace("nats://", "tls://") for url in urls]
         try:
             await connection.connect(urls, **options)
+            # From here on, nats-py's own tasks call `on_error`, which must not raise in them.
+            failures = None
             # After this round trip, we know the account's limit.
             await connection.flush()
         except BaseException as error:
             failures = None
             with suppress(Exception):
-                await connection.close()
+                await asyncio.wait_for(connection.close(), _CLOSE_SECONDS)
             if isinstance(error, ImportError):
                 raise refuse_argument("the login", 'run: pip install "nats-py[nkeys]"') from error
             # The server has stalled, or closed the connection, right after the login.
@@ -182,7 +187,6 @@ class Connector:
             # The failure that we have described is of no further use to the reader.
             error.__suppress_context__ = isinstance(error, MesozooError)
             raise
-        failures = None
         self._owner = get_owner(address.credentials)
         self._rejections = 0
         return connection

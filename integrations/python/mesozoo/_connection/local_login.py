@@ -45,7 +45,7 @@ class LocalLogin:
         self._membership = membership
         in_task = "local" if "MESOZOO_TASK_ID" in os.environ else None
         self._owner = os.environ.get("MESOZOO_OWNER") or in_task
-        # Whether the supervisor's latest answer was a login, or an error that says to try again.
+        # Whether the latest attempt has reached a supervisor, which has issued a login or may yet.
         self.expects_cluster = False
 
     @classmethod
@@ -122,6 +122,7 @@ class LocalLogin:
             with socket.socket(socket.AF_UNIX) as server, server.makefile() as lines:
                 server.settimeout(_PROOF_SECONDS)
                 server.connect(f"\0mesozoo-login-{self._port}")
+                self.expects_cluster = True
                 server.sendall(json.dumps({"owner": self._owner}).encode() + b"\n")
                 proof = Path(json.loads(lines.readline())["directory"], f"for-port-{self._port}")
                 account = None
@@ -134,7 +135,9 @@ class LocalLogin:
         except _NO_ANSWER:
             raise
         except (OSError, ValueError, KeyError):
+            self.expects_cluster = False
             return None
+        self.expects_cluster = False
         if account is None:
             return None
         if error := reply.get("error"):

@@ -77,20 +77,6 @@ except mesozoo.MesozooError as error: print(error.code)`;
   );
 });
 
-test('a first connection outlasts a server that stalls for longer than nats-py waits', async () => {
-  const program = `import mesozoo
-try: mesozoo.Client(retry_seconds=0)
-except mesozoo.MesozooError as error: print(error.code)
-open("/mnt/connecting", "w").close()
-print(mesozoo.Executor().submit(abs, -1).result())`;
-  await head.runOk('pkill -STOP -f "nats/oute[r].conf"');
-  const output = python(desk, program);
-  await head.runOk(
-    'timeout 100 sh -c "until [ -e /mnt/connecting ]; do sleep 0.1; done"; sleep 3; pkill -CONT nats-server',
-  );
-  expect(await output).toMatch(/^UNAVAILABLE\n(mesozoo: .*\n)*1$/);
-});
-
 test('a large argument and result pass between hosts, also with a context and no shared directory', async () => {
   const login = await desk.runOk('mesozoo whoami --env', 'ada');
   const program = `import mesozoo, socket
@@ -146,4 +132,18 @@ print(future.result()[0])`;
   await head.runOk('mesozoo agent undrain head');
   await desk.runOk('read pid number </mnt/client; kill -CONT $pid', 'ada');
   expect(await output).toMatch(/waits for worker\n.*running it again\n(.*\n)*head$/);
+});
+
+test('a first connection outlasts a server that stalls for longer than nats-py waits', async () => {
+  const program = `import logging, mesozoo
+logging.basicConfig(filename="/mnt/connecting.log")
+try: mesozoo.Client(retry_seconds=0)
+except mesozoo.MesozooError as error: print(error.code)
+print(mesozoo.Executor().submit(abs, -1).result())`;
+  await head.runOk('pkill -STOP -f "nats/oute[r].conf"');
+  const output = python(desk, program);
+  await head.runOk(
+    'timeout 100 sh -c "until grep -qs still.trying /mnt/connecting.log; do sleep 0.2; done"; pkill -CONT nats-server',
+  );
+  expect(await output).toBe('UNAVAILABLE\n1');
 });
