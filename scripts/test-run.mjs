@@ -7,7 +7,7 @@ import { compileCache, root } from '../cli/launcher/install.mjs';
 import { killLeftoverProcesses, runMarker } from './leftover-processes.mjs';
 
 const SLOWEST_FILES_SHOWN = 10;
-const FAILURE_END_CHARACTERS = 500;
+const [FAILURE_START_CHARACTERS, FAILURE_END_CHARACTERS] = [400, 1_000];
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 const environment = {
@@ -152,13 +152,13 @@ export class TestRun {
 }
 
 /**
- * Keeps both ends of a long failure message, and the top of its stack. The message of a failed
+ * Keeps both ends of a long failure message, and our own stack frames. The message of a failed
  * command begins with the command, but ends with the cause.
  */
 function abbreviate(failure = '') {
-  const text = failure.replace(/(\n +at .*)(\n +at .*)*$/, '$1');
-  if (text.length <= 2 * FAILURE_END_CHARACTERS) return text;
-  return `${text.slice(0, FAILURE_END_CHARACTERS)} […] ${text.slice(-FAILURE_END_CHARACTERS)}`;
+  const text = failure.replace(/\n +at .*(node_modules|node:internal)\/.*/g, '');
+  if (text.length <= FAILURE_START_CHARACTERS + FAILURE_END_CHARACTERS) return text;
+  return `${text.slice(0, FAILURE_START_CHARACTERS)} […] ${text.slice(-FAILURE_END_CHARACTERS)}`;
 }
 
 /**
