@@ -162,7 +162,8 @@ export class PublishWorkload implements Workload {
     const publishes = [...(this.heardAtMs.get(process.actor!) ?? [])]
       .filter(([, atMs]) => this.world.nowMs - atMs >= COMMIT_MS)
       .map(([publish]) => publish);
-    this.owed.push({ master: name, connectedAtMs: process.connectedAtMs, publishes });
+    const { connectedAtMs, pauses } = process;
+    this.owed.push({ master: name, connectedAtMs, pauses, publishes });
   }
 
   private startPublisher(number: number): void {
