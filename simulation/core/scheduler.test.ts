@@ -48,3 +48,7 @@ test('a cancelled event does not let an event beyond the deadline run', () => {
   scheduler.runUntil(10);
   expect([scheduler.nowUs, hasRun]).toEqual([10, false]);
 });
+
+test('a delay that is no number is refused, because the time could never pass it', () => {
+  expect(() => new Scheduler().after(Number.NaN, () => undefined)).toThrow('NaN');
+});

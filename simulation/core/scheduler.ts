@@ -30,6 +30,8 @@ export class Scheduler {
 
   /** Schedules `run` after `delayUs`, rounded to a non-negative whole number of microseconds. */
   after(delayUs: number, run: () => void): ScheduledEvent {
+    // The time would become NaN, and `runUntil` would never return.
+    if (Number.isNaN(delayUs)) throw new Error('a timer has the delay NaN');
     const event: ScheduledEvent = {
       timeUs: this.time + Math.max(0, Math.round(delayUs)),
       order: this.order++,

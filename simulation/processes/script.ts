@@ -45,6 +45,8 @@ function readCommands(commands: readonly string[]): Script {
         break;
       case 'sleep':
       case '/bin/sleep':
+        // A fuzzer has damaged the operand. The real program fails too.
+        if (!(Number(words[1]) >= 0)) return { steps, exitCode: 1 };
         steps.push({ kind: 'sleep', ms: Number(words[1]) * 1000 });
         break;
       case 'echo':
