@@ -30,17 +30,11 @@ export interface Publish {
   readonly atMs: number;
 }
 
-interface Pause {
-  readonly fromMs: number;
-  readonly toMs: number;
-}
-
 /** What one process of a master had heard at a time when it must have passed all of it on. */
 export interface HeardPublishes {
   readonly master: string;
   /** Its start or latest reconnection. */
   readonly connectedAtMs: number;
-  readonly pauses: readonly Pause[];
   readonly publishes: readonly Publish[];
 }
 
@@ -59,7 +53,7 @@ export function checkOutcomes(record: PublishRecord, violations: Violations): vo
 
 /** Checks the third sentence. With `mayLoseAnswers`, NATS may have lost replies and error events. */
 export function checkHeard(
-  { master, connectedAtMs, pauses, publishes }: HeardPublishes,
+  { master, connectedAtMs, publishes }: HeardPublishes,
   mayLoseAnswers: boolean,
   violations: Violations,
 ): void {
@@ -69,7 +63,7 @@ export function checkHeard(
     const lacksOutcomesSince = (sinceMs: number) =>
       [...outcomes.values()].filter((atMs) => atMs >= sinceMs).length <
       heard.filter(({ atMs }) => atMs >= sinceMs).length;
-    const coveredFlows = listFlowStarts(record, pauses).filter(
+    const coveredFlows = listFlowStarts(record).filter(
       (atMs) => atMs >= connectedAtMs + FLOW_PAUSE_MS,
     );
     // Even in an excepted flow, each dropped request is matched by the outcome of an unheard one.
@@ -83,22 +77,10 @@ export function checkHeard(
   }
 }
 
-/**
- * Only time with a quorum ends a flow, and a paused master has none. It reads the receipts of that
- * time when it resumes, and cannot tell whether NATS still delays their requests (decision 95).
- */
-function listFlowStarts({ publishedAtMs }: PublishRecord, pauses: readonly Pause[]): number[] {
+function listFlowStarts({ publishedAtMs }: PublishRecord): number[] {
   return publishedAtMs.filter(
-    (atMs, at) =>
-      at === 0 || measureRunningMs(publishedAtMs[at - 1]!, atMs, pauses) >= FLOW_PAUSE_MS,
+    (atMs, at) => at === 0 || atMs - publishedAtMs[at - 1]! >= FLOW_PAUSE_MS,
   );
-}
-
-function measureRunningMs(startMs: number, endMs: number, pauses: readonly Pause[]): number {
-  let runningMs = endMs - startMs;
-  for (const { fromMs, toMs } of pauses)
-    runningMs -= Math.max(0, Math.min(endMs, toMs) - Math.max(startMs, fromMs));
-  return runningMs;
 }
 
 function describe({ name, publishedAtMs, outcomes, answers }: PublishRecord): string {

@@ -162,8 +162,7 @@ export class PublishWorkload implements Workload {
     const publishes = [...(this.heardAtMs.get(process.actor!) ?? [])]
       .filter(([, atMs]) => this.world.nowMs - atMs >= COMMIT_MS)
       .map(([publish]) => publish);
-    const { connectedAtMs, pauses } = process;
-    this.owed.push({ master: name, connectedAtMs, pauses, publishes });
+    this.owed.push({ master: name, connectedAtMs: process.connectedAtMs, publishes });
   }
 
   private startPublisher(number: number): void {

@@ -59,9 +59,6 @@ export class SimulatedProcess<A extends Actor = Actor> {
   /** The actor of the current or latest run. */
   actor: A | undefined;
   runs = 0;
-  /** The pauses from which it was resumed. */
-  readonly pauses: { readonly fromMs: number; readonly toMs: number }[] = [];
-  private pausedAtMs = 0;
   /** The exception with which the latest run ended, if any. */
   failure: unknown;
   /** Returns by how much the wall clock is wrong for the run that is starting. */
@@ -161,14 +158,12 @@ export class SimulatedProcess<A extends Actor = Actor> {
     const lifetime = this.lifetime;
     if (lifetime === undefined || !lifetime.isAlive || lifetime.isPaused) return;
     this.options.world.trace.record(this.name, 'pause');
-    this.pausedAtMs = this.options.world.nowMs;
     lifetime.pause();
   }
 
   resume(): void {
     if (!this.isPaused) return;
     this.options.world.trace.record(this.name, 'resume');
-    this.pauses.push({ fromMs: this.pausedAtMs, toMs: this.options.world.nowMs });
     this.options.world.events.emit(this.name, 'process resumed');
     this.lifetime?.resume();
   }
