@@ -5,8 +5,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { type ConnectionOptions, connect, type NatsConnection } from 'nats';
-import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { followedUsers } from '#actors/client/testing/followed-users.ts';
 import { derivePassword } from '#actors/shared/auth/user-password.ts';
 import { silentLog } from '#actors/testing/silent-log.ts';
@@ -16,7 +17,8 @@ import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
 import { followNatsAnonymousAccess } from '#runtime/net/http/settings.ts';
 import { Cluster } from '#supervisor/cluster/cluster.ts';
-import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { DataDirectory, generateSecret } from '#supervisor/config/data-directory.ts';
+import { installSecret, switchSecret } from '#supervisor/config/keyring.ts';
 import { LoginManager } from '#supervisor/logins/login-manager.ts';
 import { ensureNatsServer } from '#supervisor/nats/nats-server.ts';
 import type { TreeSession } from '#supervisor/nats/tree-session.ts';
@@ -236,4 +238,28 @@ test('a command gets an error when NATS denies a request or revokes its login', 
   await expect(connectCluster(address)).rejects.toThrow(
     'the user was removed or the password has changed',
   );
+});
+
+test('commands wait for a NATS server that learns a rotated password late', async () => {
+  const address = { url: cluster.natsUrl, cluster: 'mz' };
+  const running = await connectCluster(address);
+  onTestFinished(() => running.close());
+  const onRevoked = vi.fn();
+  void running.loginRevoked!.then(onRevoked);
+  const rotate = (id: string) =>
+    logins.setSecrets(switchSecret(installSecret(data.loadSecrets(), id, generateSecret())));
+
+  // The first rotation disconnects the running command, which then gets the password of the second.
+  await rotate('first');
+  const configureNats = cluster.configureNats.bind(cluster);
+  const reloadDelay = pause(4_000);
+  cluster.configureNats = (...args) => reloadDelay.then(() => configureNats(...args));
+  const rotated = rotate('second');
+  const started = await connectCluster(address);
+  onTestFinished(() => started.close());
+  await rotated;
+
+  expect(started.login).not.toEqual(running.login);
+  await expect.poll(() => running.ports.transport.isConnected()).toBe(true);
+  expect(onRevoked).not.toHaveBeenCalled();
 });

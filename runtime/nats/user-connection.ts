@@ -37,6 +37,11 @@ export interface ConnectedUser extends ConnectedTransport {
 
 /** The NATS server learns a new password shortly after the master has issued it. */
 const RELOAD_TIMEOUT_MS = 1_500;
+/**
+ * In a rotation, the supervisor issues the new password before its NATS server has reloaded. With
+ * nats-server 2.9 that takes two reloads, and on a busy host several seconds.
+ */
+const ISSUED_LOGIN_TIMEOUT_MS = 15_000;
 const RELOAD_POLL_MS = 100;
 
 const hostProblems: Readonly<Record<NoLogin, string>> = {
@@ -160,46 +165,44 @@ function connectLocally(
   membership?: Membership,
 ) {
   const credentials = { kind: 'user' as const, ...login };
-  let renewedAtMs = Number.NEGATIVE_INFINITY;
-  let isPending = false;
+  /** Resolves with whether NATS may yet accept the connection. */
   const renew = async () => {
     const proof = { owner: options.requestedOwner, timeoutMs: PROOF_TIMEOUT_MS };
     const next = await proveAccount(port, proof).catch((error: unknown) =>
       isTransient(error) ? ('noAnswer' as const) : undefined,
     );
+    if (next === undefined) return false;
     // On an agent-only host, only a refusal is final: the server that has rejected may be lagging.
-    isPending = membership
-      ? next !== undefined
-      : typeof next === 'string' && isLoginPending(port, next);
-    if (typeof next !== 'object' || next.password === credentials.password) return;
+    if (typeof next === 'string') return membership !== undefined || isLoginPending(port, next);
     // The account now maps to another user. The connection's inbox and subjects belong to the first
     // one, so it cannot use this login.
-    if (getLoginOwner(next) !== getLoginOwner(login)) return;
+    if (getLoginOwner(next) !== getLoginOwner(login)) return false;
     Object.assign(credentials, next);
-    renewedAtMs = performance.now();
+    return true;
   };
   const onAuthRejected = async (error: MesozooError, count: number) => {
-    await renew();
-    // The connection keeps trying, and its next rejection repeats this.
-    if (isPending) return;
-    if (performance.now() > renewedAtMs + RELOAD_TIMEOUT_MS) options.onAuthRejected?.(error, count);
+    // Otherwise the connection keeps trying, and its next rejection repeats this.
+    if (!(await renew())) options.onAuthRejected?.(error, count);
   };
   // Not `localhost`: on ::1, any local user could be listening on the same port.
   const address = membership ? toAddress(membership) : { url: `nats://127.0.0.1:${port}` };
-  return connectWith({ ...options, ...address, onAuthRejected }, credentials, renew);
+  // On an agent-only host, `connectUser` goes on trying.
+  const timeoutMs = membership ? RELOAD_TIMEOUT_MS : ISSUED_LOGIN_TIMEOUT_MS;
+  return connectWith({ ...options, ...address, onAuthRejected }, credentials, { renew, timeoutMs });
 }
 
-/** `renew` updates the login in `credentials`. */
+/** For a login that the supervisor has `issued`, `renew` updates `credentials`. */
 async function connectWith(
   options: UserConnectOptions,
   credentials: Credentials | undefined,
-  renew?: () => Promise<void>,
+  issued?: { renew(): Promise<unknown>; readonly timeoutMs: number },
 ): Promise<ConnectedUser> {
   const login = credentials?.kind === 'user' ? credentials : undefined;
   const owner = getLoginOwner(login);
   const inboxPrefix = options.inboxPrefix ?? getInboxPrefix(owner, isVouched(login));
   const identity = { credentials, owner, inboxPrefix, origin: hostname() };
-  const untilMs = performance.now() + (owner === LOCAL_USER && !renew ? 0 : RELOAD_TIMEOUT_MS);
+  const timeoutMs = issued?.timeoutMs ?? (owner === LOCAL_USER ? 0 : RELOAD_TIMEOUT_MS);
+  const untilMs = performance.now() + timeoutMs;
   for (;;) {
     try {
       const connected = await connectTransport({ ...options, ...identity, role: 'client' });
@@ -209,7 +212,7 @@ async function connectWith(
       if (performance.now() >= untilMs) throw addHint(error, credentials, owner);
     }
     await pause(RELOAD_POLL_MS);
-    await renew?.();
+    await issued?.renew();
   }
 }
 
