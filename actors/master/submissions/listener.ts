@@ -21,13 +21,12 @@ import type { CoordClient } from '../../client/contract.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Delivery, Ports, Subscription } from '../../ports/actor.ts';
 import { Seal } from '../../shared/auth/seal.ts';
-import { addMessageId, decodeIfValid } from '../api/nats/request-checks.ts';
 import type { MasterOptions } from '../config/options.ts';
 import { listForwards } from './forwarding.ts';
 import { type Message, type Messages, readMessage } from './messages.ts';
 import { ReceiptFollower } from './receipt-follower.ts';
 import { readReceipts, type StoredReceipts } from './receipts.ts';
-import { type Answered, type Retained, RetainedRequests } from './retained-requests.ts';
+import { type Answered, hasKey, type Retained, RetainedRequests } from './retained-requests.ts';
 import { TICK_MS, UnmatchedReceipts } from './unmatched-receipts.ts';
 
 /** The leadership that serves the requests. */
@@ -152,13 +151,14 @@ export class SubmissionListener {
   }
 
   /** Tells all masters that the leader has committed and answered these requests. */
-  announce(handled: readonly Omit<Answered, 'index'>[]): void {
+  announce(handled: readonly Omit<Answered, 'index'>[], settled: number): void {
     if (!this.hasReceipts) return;
     let at = 0;
     do {
       const some = handled.slice(at, at + DIGESTS_PER_MESSAGE);
       const from = this.follower.addOwn(some);
-      this.send({ type: 'handled', from, digests: some.map(({ request }) => request.digest) });
+      const digests = some.map(({ request }) => request.digest);
+      this.send({ type: 'handled', from, digests, settled });
       at += DIGESTS_PER_MESSAGE;
     } while (at < handled.length);
   }
@@ -261,8 +261,9 @@ export class SubmissionListener {
         this.retain({ ...missed, trace: missed.traces?.[copy] ?? undefined }, digest, isTruncated);
   }
 
-  private onAnnounced({ from, digests }: Messages['handled']): void {
+  private onAnnounced({ from, digests, settled = 0 }: Messages['handled']): void {
     this.follower.confirm(from + digests.length);
+    this.follower.settle(settled);
     // A leader hears its own announcements, and perhaps its successor's before it is deposed.
     if (this.lifecycle.matches('leading')) return;
     const isApplied = this.follower.applyAnnounced(from, digests);
@@ -394,8 +395,4 @@ export class SubmissionListener {
       { count },
     );
   }
-}
-
-function hasKey(request: Delivery): boolean {
-  return typeof addMessageId(decodeIfValid(request.payload), request).idempotencyKey === 'string';
 }

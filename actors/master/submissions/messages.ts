@@ -15,9 +15,10 @@ import {
 const messages = {
   /**
    * The leader has committed these receipts, of which the first has the index `from`, and has sent
-   * the answers to them and to all earlier ones.
+   * the answers to them and to all earlier ones. Those before the index `settled` are older than
+   * `limits.requestDelayMs`. Release 1.3 does not send that field.
    */
-  handled: { from: integer(), digests: list(anyText) },
+  handled: { from: integer(), digests: list(anyText), settled: optional(integer()) },
   /** A standby has `count` copies of this request left after the receipts before `position`. */
   missed: {
     position: integer(),

@@ -4,6 +4,7 @@
  */
 import { limits } from '#protocol/core/limits.ts';
 import type { Delivery } from '../../ports/actor.ts';
+import { addMessageId, decodeIfValid } from '../api/nats/request-checks.ts';
 import type { Receipt } from './receipts.ts';
 
 export interface Retained extends Delivery {
@@ -64,6 +65,11 @@ export class RetainedRequests {
   clear(): void {
     for (const request of this.all) this.remove(request);
   }
+}
+
+/** Whether the request has an idempotency key, in its body or as `Nats-Msg-Id`. */
+export function hasKey(request: Delivery): boolean {
+  return typeof addMessageId(decodeIfValid(request.payload), request).idempotencyKey === 'string';
 }
 
 export function countBytes({

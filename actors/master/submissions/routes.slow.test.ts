@@ -67,6 +67,32 @@ describe.each(['start', 'reconnection'])(
   },
 );
 
+test.each(['its announcement', 'the tree'])(
+  'an old receipt that a standby reads late from %s cancels no new request',
+  (source) => {
+    const { cluster, masters, publish, count, replace } = start();
+    const { clock } = cluster.world;
+    const resumeAtMs = clock.monotonicMs() + FLOW_PAUSE_MS;
+    // The standby misses the request. The announcements wait, as in the socket of a paused process.
+    let isLost = source === 'the tree';
+    cluster.world.intercept = ({ subject, to }) => {
+      if (to !== 'm2') return 'deliver';
+      if (subject === 'mz.task.submit') return 'lose';
+      if (subject !== 'mz.submissions.all') return 'deliver';
+      return isLost ? 'lose' : { delayMs: resumeAtMs - clock.monotonicMs() };
+    };
+    publish('same', 1, 500);
+    isLost = false;
+    cluster.run(FLOW_PAUSE_MS - 600);
+    cluster.world.intercept = () => 'deliver';
+    cluster.run(200);
+    replace(masters[0], masters[1]);
+    publish('same', 4, 10);
+    cluster.run(FLOW_PAUSE_MS);
+    expect([count('same'), readDropped(masters[1])]).toEqual([5, 0]);
+  },
+);
+
 describe('a request that arrives after its receipt is not repeated', () => {
   test('after two failovers', () => {
     const { cluster, masters, publish, count, replace, setRoute } = startWithRoutes(3);

@@ -26,6 +26,7 @@ import {
   type UnwrittenReceipt,
 } from './receipts.ts';
 import type { Answered, Retained } from './retained-requests.ts';
+import { TICK_MS } from './unmatched-receipts.ts';
 
 export interface SubmissionServerDeps {
   readonly kernel: Kernel;
@@ -60,6 +61,9 @@ export class SubmissionServer implements SubmissionSink {
   /** The digests of the latest committed receipts, of which the first has the index `recentFrom`. */
   private readonly recent: string[] = [];
   private recentFrom = 0;
+  /** The receipts before this index are older than `limits.requestDelayMs`. */
+  private settledUpTo = 0;
+  private isSettlingScheduled = false;
   private candidates: { stop(): void } | undefined;
   private hasStandby = false;
   private hasTakenOver = false;
@@ -77,6 +81,7 @@ export class SubmissionServer implements SubmissionSink {
     this.hasTakenOver = true;
     for (const request of this.deps.listener.requests.all) this.waiting.add(request);
     this.recentFrom = stored?.next ?? 0;
+    this.scheduleSettling();
     if (stored !== undefined) this.writer = new ReceiptWriter(clock, stored);
     else
       this.candidates = client.follow('children', treePaths.masters, (answer) => {
@@ -229,7 +234,7 @@ export class SubmissionServer implements SubmissionSink {
       }
     }
     this.unanswered = undefined;
-    listener.announce([]);
+    listener.announce([], this.settledUpTo);
   }
 
   private onCommitted(written: readonly Handled[]): void {
@@ -237,7 +242,28 @@ export class SubmissionServer implements SubmissionSink {
     for (const { request } of written) this.recent.push(request.digest);
     if (this.recent.length > 2 * RECENT_RECEIPTS)
       this.recentFrom += this.recent.splice(0, this.recent.length - RECENT_RECEIPTS).length;
-    this.deps.listener.announce(written);
+    this.deps.listener.announce(written, this.settledUpTo);
+    this.scheduleSettling();
+  }
+
+  /**
+   * Announces when the committed receipts have become older than NATS may delay a request. A master
+   * that reads them after a pause would otherwise take them for new ones, and let them cancel equal
+   * requests. The commits of one tick share an announcement.
+   */
+  private scheduleSettling(): void {
+    if (this.isSettlingScheduled) return;
+    const { clock } = this.deps.kernel;
+    this.isSettlingScheduled = true;
+    clock.after(TICK_MS, () => {
+      const upTo = this.recentFrom + this.recent.length;
+      this.isSettlingScheduled = false;
+      clock.after(limits.requestDelayMs, () => {
+        this.settledUpTo = upTo;
+        // This causes an announcement.
+        this.answerAgain([]);
+      });
+    });
   }
 
   private release(handled: readonly Handled[]): void {

@@ -1,7 +1,7 @@
 /**
  * The receipts that have found no retained request. Either this master has missed the request, or
  * NATS still delays it. Nothing tells the two apart, so such a receipt cancels the next equal request
- * until `limits.requestDelayMs` has passed.
+ * until `limits.requestDelayMs` has passed: by this master's count, or by the leader's (`settle`).
  */
 import { limits } from '#protocol/core/limits.ts';
 import type { Clock } from '../../ports/actor.ts';
@@ -15,8 +15,8 @@ const KEPT_TICKS = limits.requestDelayMs / TICK_MS + 2;
 
 export class UnmatchedReceipts {
   private readonly clock: Clock;
-  /** By digest. `tick` is that of the latest receipt. */
-  private readonly receipts = new Map<string, { count: number; tick: number }>();
+  /** By digest. `tick` and `index` are those of the latest receipt. */
+  private readonly receipts = new Map<string, { count: number; tick: number; index: number }>();
   /** By digest, only for reporting: cancelled requests that no receipt has followed. */
   private readonly doubted = new Map<string, { count: number; atMs: number }>();
   private tickCount = 0;
@@ -33,9 +33,9 @@ export class UnmatchedReceipts {
     return this.receipts.has(digest);
   }
 
-  add(digest: string): void {
+  add(digest: string, index: number): void {
     const count = (this.receipts.get(digest)?.count ?? 0) + 1;
-    this.receipts.set(digest, { count, tick: this.tickCount });
+    this.receipts.set(digest, { count, tick: this.tickCount, index });
     decrement(this.doubted, digest);
   }
 
@@ -45,6 +45,11 @@ export class UnmatchedReceipts {
     const count = (this.doubted.get(digest)?.count ?? 0) + 1;
     if (count > 1 || this.doubted.size < limits.retainedRequests)
       this.doubted.set(digest, { count, atMs: this.clock.monotonicMs() });
+  }
+
+  /** Forgets the receipts before the index `upTo`, whose requests can no longer arrive. */
+  settle(upTo: number): void {
+    for (const [digest, { index }] of this.receipts) if (index < upTo) this.receipts.delete(digest);
   }
 
   /** Returns how many requests were cancelled since the last call, and may have no outcome. */
