@@ -252,9 +252,12 @@ test('commands wait for a NATS server that learns a rotated password late', asyn
   // The first rotation disconnects the running command, which then gets the password of the second.
   await rotate('first');
   const configureNats = cluster.configureNats.bind(cluster);
-  const reloadDelay = pause(4_000);
-  cluster.configureNats = (...args) => reloadDelay.then(() => configureNats(...args));
+  const reloadDelay = Promise.withResolvers<void>();
+  cluster.configureNats = (...args) => reloadDelay.promise.then(() => configureNats(...args));
   const rotated = rotate('second');
+  const impatient = connectCluster(address, undefined, { loginTimeoutMs: 100 });
+  await expect(impatient).rejects.toThrow('rejected the user local');
+  reloadDelay.resolve(pause(3_000));
   const started = await connectCluster(address);
   onTestFinished(() => started.close());
   await rotated;

@@ -164,10 +164,11 @@ function connectLocally(
   login: Login,
   membership?: Membership,
 ) {
+  const { requestedOwner: owner, loginTimeoutMs = ISSUED_LOGIN_TIMEOUT_MS, signal } = options;
   const credentials = { kind: 'user' as const, ...login };
   /** Resolves with whether NATS may yet accept the connection. */
   const renew = async () => {
-    const proof = { owner: options.requestedOwner, timeoutMs: PROOF_TIMEOUT_MS };
+    const proof = { owner, signal, timeoutMs: PROOF_TIMEOUT_MS };
     const next = await proveAccount(port, proof).catch((error: unknown) =>
       isTransient(error) ? ('noAnswer' as const) : undefined,
     );
@@ -181,38 +182,42 @@ function connectLocally(
     return true;
   };
   const onAuthRejected = async (error: MesozooError, count: number) => {
-    // Otherwise the connection keeps trying, and its next rejection repeats this.
+    // While NATS may yet accept it, the connection keeps trying, and each rejection repeats this.
     if (!(await renew())) options.onAuthRejected?.(error, count);
+  };
+  const mayRetry = async (waitedMs: number) => {
+    // An agent-only host needs no long wait here, because `connectUser` starts over.
+    const mayWaitLong = (await renew()) && membership === undefined;
+    const longWaitMs = Math.min(ISSUED_LOGIN_TIMEOUT_MS, loginTimeoutMs);
+    return waitedMs < RELOAD_TIMEOUT_MS || (mayWaitLong && waitedMs < longWaitMs);
   };
   // Not `localhost`: on ::1, any local user could be listening on the same port.
   const address = membership ? toAddress(membership) : { url: `nats://127.0.0.1:${port}` };
-  // On an agent-only host, `connectUser` goes on trying.
-  const timeoutMs = membership ? RELOAD_TIMEOUT_MS : ISSUED_LOGIN_TIMEOUT_MS;
-  return connectWith({ ...options, ...address, onAuthRejected }, credentials, { renew, timeoutMs });
+  return connectWith({ ...options, ...address, onAuthRejected }, credentials, mayRetry);
 }
 
-/** For a login that the supervisor has `issued`, `renew` updates `credentials`. */
+/** `mayRetry` is called after each rejection, and may update the login in `credentials`. */
 async function connectWith(
   options: UserConnectOptions,
   credentials: Credentials | undefined,
-  issued?: { renew(): Promise<unknown>; readonly timeoutMs: number },
+  mayRetry?: (waitedMs: number) => Promise<boolean>,
 ): Promise<ConnectedUser> {
   const login = credentials?.kind === 'user' ? credentials : undefined;
   const owner = getLoginOwner(login);
   const inboxPrefix = options.inboxPrefix ?? getInboxPrefix(owner, isVouched(login));
   const identity = { credentials, owner, inboxPrefix, origin: hostname() };
-  const timeoutMs = issued?.timeoutMs ?? (owner === LOCAL_USER ? 0 : RELOAD_TIMEOUT_MS);
-  const untilMs = performance.now() + timeoutMs;
+  mayRetry ??= async (waitedMs) => owner !== LOCAL_USER && waitedMs < RELOAD_TIMEOUT_MS;
+  const startedMs = performance.now();
   for (;;) {
     try {
       const connected = await connectTransport({ ...options, ...identity, role: 'client' });
       return { ...connected, login: login && { user: login.user, password: login.password } };
     } catch (error) {
       if (!isAuthError(error)) throw error;
-      if (performance.now() >= untilMs) throw addHint(error, credentials, owner);
+      if (!(await mayRetry(performance.now() - startedMs)))
+        throw addHint(error, credentials, owner);
     }
     await pause(RELOAD_POLL_MS);
-    await issued?.renew();
   }
 }
 

@@ -15,8 +15,6 @@ export class ReceiptFollower {
   private readonly unmatched: UnmatchedReceipts;
   /** The answers to all receipts before this index have reached NATS. */
   private confirmedUpTo = 0;
-  /** The requests of all receipts before this index have arrived here, or never will. */
-  private settledUpTo = 0;
   /** Announcements beyond `position`, which wait until the tree has been read. */
   private early: (readonly [from: number, digests: readonly string[]])[] = [];
 
@@ -29,7 +27,6 @@ export class ReceiptFollower {
   startAt(position: number | undefined): void {
     this.position = position;
     this.confirmedUpTo = position ?? 0;
-    this.settledUpTo = 0;
     this.unconfirmed = [];
   }
 
@@ -47,7 +44,6 @@ export class ReceiptFollower {
     this.applyAll(from, receipts);
     for (const [first, digests] of this.early.splice(0))
       if (first <= this.position!) this.applyAll(first, digests.map(toReceipt));
-    this.unmatched.settle(this.settledUpTo);
   }
 
   /** Notes the leader's own receipts. Returns the index of the first. */
@@ -64,17 +60,6 @@ export class ReceiptFollower {
       this.unconfirmed = this.unconfirmed.filter(({ index }) => index >= upTo);
   }
 
-  /**
-   * A leader has announced that the receipts before `upTo` are older than NATS may delay a request.
-   * Their requests came over our connection before that announcement did. So this holds even if our
-   * process was paused, and we cannot tell their age ourselves.
-   */
-  settle(upTo: number): void {
-    if (upTo <= this.settledUpTo) return;
-    this.settledUpTo = upTo;
-    this.unmatched.settle(upTo);
-  }
-
   expire(beforeMs: number): void {
     this.unconfirmed = this.unconfirmed.filter(({ request }) => request.heardAtMs >= beforeMs);
   }
@@ -87,7 +72,7 @@ export class ReceiptFollower {
   private apply(receipt: Receipt, index: number): void {
     const [digest] = receipt;
     const request = this.requests.findOldest(digest);
-    if (request === undefined) this.unmatched.add(digest, index);
+    if (request === undefined) this.unmatched.add(digest);
     else {
       this.requests.remove(request);
       this.awaitConfirmation({ request, receipt, index });
