@@ -34,7 +34,10 @@ export function* listForwards(
       countBytes(copies[0]!) > transport.maxPayloadBytes - 2 * HEADROOM_BYTES
         ? { payload: payload.subarray(0, 1), isTruncated: true }
         : { payload, messageId, isTruncated };
-    const tally = { position, count: copies.length };
+    // A late request has a receipt before our position. With position 0 the leader refuses it, and
+    // sends the announcement on which we remove it.
+    const mayBeLate = copies.some((copy) => copy.mayBeLate);
+    const tally = { position: mayBeLate ? 0 : position, count: copies.length };
     const traces = copies.map(({ trace }) => trace ?? null);
     yield { type: 'missed', ...tally, digest, subject, reply, traces, ...content };
   }

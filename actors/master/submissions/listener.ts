@@ -205,6 +205,7 @@ export class SubmissionListener {
    * idempotency key all the same: that is safe, and its sender may be waiting for an answer.
    */
   private mayBeHandled(delivery: Delivery, digest: string): boolean {
+    if (this.unmatched.isSettled(digest)) return false;
     return this.unmatched.has(digest) && (this.sink === undefined || !hasKey(delivery));
   }
 
@@ -222,7 +223,8 @@ export class SubmissionListener {
     // A view would keep the connection's whole read buffer.
     const payload = Buffer.from(overflows ? delivery.payload.subarray(0, 1) : delivery.payload);
     const isTruncated = overflows || wasTruncated;
-    const heard = { subject, reply, messageId, trace, payload, digest, isTruncated };
+    const mayBeLate = this.unmatched.isSettled(digest);
+    const heard = { subject, reply, messageId, trace, payload, digest, isTruncated, mayBeLate };
     const request = this.requests.add(heard, this.ports.clock.monotonicMs());
     this.sink?.add(request);
     this.scheduleTick();
@@ -263,11 +265,13 @@ export class SubmissionListener {
 
   private onAnnounced({ from, digests, settled = 0 }: Messages['handled']): void {
     this.follower.confirm(from + digests.length);
-    this.follower.settle(settled);
+    this.unmatched.settledUpTo = Math.max(this.unmatched.settledUpTo, settled);
     // A leader hears its own announcements, and perhaps its successor's before it is deposed.
     if (this.lifecycle.matches('leading')) return;
     const isApplied = this.follower.applyAnnounced(from, digests);
     if (!isApplied && !this.lifecycle.matches('standby.reading')) this.suspectGap();
+    // The leader lives, and would have handled a new request by now.
+    this.requests.removeLate(this.ports.clock.monotonicMs() - limits.requestDelayMs);
     if (this.requests.all.size === 0) this.dropped.clear();
     this.scheduleTick();
   }

@@ -27,6 +27,7 @@ export class ReceiptFollower {
   startAt(position: number | undefined): void {
     this.position = position;
     this.confirmedUpTo = position ?? 0;
+    this.unmatched.settledUpTo = 0;
     this.unconfirmed = [];
   }
 
@@ -72,7 +73,7 @@ export class ReceiptFollower {
   private apply(receipt: Receipt, index: number): void {
     const [digest] = receipt;
     const request = this.requests.findOldest(digest);
-    if (request === undefined) this.unmatched.add(digest);
+    if (request === undefined) this.unmatched.add(digest, index);
     else {
       this.requests.remove(request);
       this.awaitConfirmation({ request, receipt, index });

@@ -12,6 +12,11 @@ export interface Retained extends Delivery {
   readonly digest: string;
   /** For lack of memory only the first byte of the payload was kept, so it can only be refused. */
   readonly isTruncated: boolean;
+  /**
+   * It arrived just after a settled receipt of an equal request. It is a new one unless NATS has
+   * delayed it for longer than it may, as when this host was frozen.
+   */
+  readonly mayBeLate: boolean;
   /** Monotonic. */
   readonly heardAtMs: number;
 }
@@ -60,6 +65,14 @@ export class RetainedRequests {
     const copies = this.copies.get(request.digest)!;
     copies.delete(request);
     if (copies.size === 0) this.copies.delete(request.digest);
+  }
+
+  /** Removes the copies that may be late, and were heard before the monotonic time `beforeMs`. */
+  removeLate(beforeMs: number): void {
+    for (const request of this.all) {
+      if (request.heardAtMs >= beforeMs) break;
+      if (request.mayBeLate) this.remove(request);
+    }
   }
 
   clear(): void {

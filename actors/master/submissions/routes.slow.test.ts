@@ -86,9 +86,10 @@ test.each(['its announcement', 'the tree'])(
     cluster.run(FLOW_PAUSE_MS - 600);
     cluster.world.intercept = () => 'deliver';
     cluster.run(200);
+    // The standby retains them for longer than it would if a leader lived.
+    masters[0].kill();
+    publish('same', 4, 2_000);
     replace(masters[0], masters[1]);
-    publish('same', 4, 10);
-    cluster.run(FLOW_PAUSE_MS);
     expect([count('same'), readDropped(masters[1])]).toEqual([5, 0]);
   },
 );
@@ -114,6 +115,34 @@ describe('a request that arrives after its receipt is not repeated', () => {
     cluster.run(3_000);
     replace(masters[0], masters[1]);
     expect(count('single')).toBe(1);
+  });
+
+  test.each([0, 990])(
+    'if it is committed %i ms after another, and as late as it may be',
+    (gapMs) => {
+      const { cluster, masters, publish, count, replace, setRoute } = startWithRoutes();
+      cluster.run(FLOW_PAUSE_MS);
+      publish('first', 1, gapMs);
+      setRoute('m2', { delayMs: LONGEST_DELAY_MS });
+      publish('single', 1, LONGEST_DELAY_MS + 100);
+      replace(masters[0], masters[1]);
+      expect(count('single')).toBe(1);
+    },
+  );
+
+  test.each([20, 4_000])('if a frozen host hears it %i ms after the settled receipt', (lagMs) => {
+    const { cluster, masters, publish, count, replace } = start();
+    const { clock } = cluster.world;
+    const thawAtMs = clock.monotonicMs() + 7_000;
+    cluster.world.intercept = ({ subject, to }) => {
+      const delayMs = Math.max(0, thawAtMs - clock.monotonicMs());
+      if (to !== 'm2') return 'deliver';
+      if (subject === 'mz.task.submit') return { delayMs: delayMs + lagMs };
+      return subject === 'mz.submissions.all' ? { delayMs } : 'deliver';
+    };
+    publish('single', 1, 20_000);
+    replace(masters[0], masters[1]);
+    expect([count('single'), readDropped(masters[1])]).toEqual([1, 0]);
   });
 
   test.each([1, 2])('if it was handled before the standby joined %i masters', (masterCount) => {

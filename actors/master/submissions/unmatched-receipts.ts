@@ -1,7 +1,7 @@
 /**
  * The receipts that have found no retained request. Either this master has missed the request, or
  * NATS still delays it. Nothing tells the two apart, so such a receipt cancels the next equal request
- * until `limits.requestDelayMs` has passed: by this master's count, or by the leader's (`settle`).
+ * until `limits.requestDelayMs` has passed: by this master's count, or by the leader's.
  */
 import { limits } from '#protocol/core/limits.ts';
 import type { Clock } from '../../ports/actor.ts';
@@ -14,6 +14,12 @@ export const TICK_MS = 1_000;
 const KEPT_TICKS = limits.requestDelayMs / TICK_MS + 2;
 
 export class UnmatchedReceipts {
+  /**
+   * A leader has announced that the receipts before this index are older than NATS may delay a
+   * request. Their requests came over our connection before that announcement, or never will. This
+   * holds even if our process was paused, so that we cannot tell the age of a receipt ourselves.
+   */
+  settledUpTo = 0;
   private readonly clock: Clock;
   /** By digest. `tick` and `index` are those of the latest receipt. */
   private readonly receipts = new Map<string, { count: number; tick: number; index: number }>();
@@ -33,7 +39,13 @@ export class UnmatchedReceipts {
     return this.receipts.has(digest);
   }
 
+  /** Whether this digest has unmatched receipts, and all of them are before `settledUpTo`. */
+  isSettled(digest: string): boolean {
+    return (this.receipts.get(digest)?.index ?? Number.POSITIVE_INFINITY) < this.settledUpTo;
+  }
+
   add(digest: string, index: number): void {
+    if (this.isSettled(digest)) this.receipts.delete(digest);
     const count = (this.receipts.get(digest)?.count ?? 0) + 1;
     this.receipts.set(digest, { count, tick: this.tickCount, index });
     decrement(this.doubted, digest);
@@ -45,11 +57,6 @@ export class UnmatchedReceipts {
     const count = (this.doubted.get(digest)?.count ?? 0) + 1;
     if (count > 1 || this.doubted.size < limits.retainedRequests)
       this.doubted.set(digest, { count, atMs: this.clock.monotonicMs() });
-  }
-
-  /** Forgets the receipts before the index `upTo`, whose requests can no longer arrive. */
-  settle(upTo: number): void {
-    for (const [digest, { index }] of this.receipts) if (index < upTo) this.receipts.delete(digest);
   }
 
   /** Returns how many requests were cancelled since the last call, and may have no outcome. */
