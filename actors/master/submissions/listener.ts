@@ -150,15 +150,19 @@ export class SubmissionListener {
     this.lifecycle.trySend({ type: 'STOPPED' });
   }
 
-  /** Tells all masters that the leader has committed and answered these requests. */
+  /** Tells all masters that the leader has committed and answered these requests, which it retains. */
   announce(handled: readonly Omit<Answered, 'index'>[], settled: number): void {
     if (!this.hasReceipts) return;
+    const sinceMs = this.ports.clock.monotonicMs() - limits.requestDelayMs;
     let at = 0;
     do {
       const some = handled.slice(at, at + DIGESTS_PER_MESSAGE);
       const from = this.follower.addOwn(some);
       const digests = some.map(({ request }) => request.digest);
-      this.send({ type: 'handled', from, digests, settled });
+      const settledDigests = digests.filter((digest) =>
+        this.requests.isQuietSince(digest, sinceMs),
+      );
+      this.send({ type: 'handled', from, digests, settled, settledDigests });
       at += DIGESTS_PER_MESSAGE;
     } while (at < handled.length);
   }
@@ -209,7 +213,7 @@ export class SubmissionListener {
     return this.unmatched.has(digest) && (this.sink === undefined || !hasKey(delivery));
   }
 
-  private retain(delivery: Delivery, digest: string, wasTruncated = false): void {
+  private retain(delivery: Delivery, digest: string, forward?: Messages['missed']): void {
     const { subject, reply, messageId, trace } = delivery;
     // Too many requests are waiting for a leader. We keep only the first byte of this one, which
     // tells its format, so that a leader can at least refuse it. Without room even for that, we
@@ -222,10 +226,12 @@ export class SubmissionListener {
     if (overflows) this.droppedCount += 1;
     // A view would keep the connection's whole read buffer.
     const payload = Buffer.from(overflows ? delivery.payload.subarray(0, 1) : delivery.payload);
-    const isTruncated = overflows || wasTruncated;
-    const mayBeLate = this.unmatched.isSettled(digest);
+    const isTruncated = overflows || forward?.isTruncated === true;
+    const mayBeLate = forward === undefined && this.unmatched.takeSettled(digest);
     const heard = { subject, reply, messageId, trace, payload, digest, isTruncated, mayBeLate };
-    const request = this.requests.add(heard, this.ports.clock.monotonicMs());
+    // A standby forwards only what it has heard this long ago.
+    const ageMs = forward === undefined ? 0 : limits.requestDelayMs;
+    const request = this.requests.add(heard, this.ports.clock.monotonicMs() - ageMs);
     this.sink?.add(request);
     this.scheduleTick();
   }
@@ -254,18 +260,19 @@ export class SubmissionListener {
    * one since the standby's position. In that case the standby may only lack the receipt.
    */
   private onForwarded(missed: Messages['missed']): void {
-    const { digest, position, count, isTruncated } = missed;
+    const { digest, position, count } = missed;
     if (this.sink?.mayServe !== true || this.requests.findOldest(digest) !== undefined) return;
     // This causes an announcement, from which the standby learns that it lacks receipts.
     if (this.sink.hasHandledSince(digest, position)) this.sink.answerAgain([]);
     else
       for (let copy = 0; copy < count && !this.requests.isFull; copy++)
-        this.retain({ ...missed, trace: missed.traces?.[copy] ?? undefined }, digest, isTruncated);
+        this.retain({ ...missed, trace: missed.traces?.[copy] ?? undefined }, digest, missed);
   }
 
-  private onAnnounced({ from, digests, settled = 0 }: Messages['handled']): void {
+  private onAnnounced(announcement: Messages['handled']): void {
+    const { from, digests } = announcement;
     this.follower.confirm(from + digests.length);
-    this.unmatched.settledUpTo = Math.max(this.unmatched.settledUpTo, settled);
+    this.unmatched.settle(announcement);
     // A leader hears its own announcements, and perhaps its successor's before it is deposed.
     if (this.lifecycle.matches('leading')) return;
     const isApplied = this.follower.applyAnnounced(from, digests);

@@ -15,10 +15,16 @@ import {
 const messages = {
   /**
    * The leader has committed these receipts, of which the first has the index `from`, and has sent
-   * the answers to them and to all earlier ones. Those before the index `settled` are older than
-   * `limits.requestDelayMs`. Release 1.3 does not send that field.
+   * the answers to them and to all earlier ones.
    */
-  handled: { from: integer(), digests: list(anyText), settled: optional(integer()) },
+  handled: {
+    from: integer(),
+    digests: list(anyText),
+    /** Since 1.4: the receipts before this index are older than `limits.requestDelayMs`. */
+    settled: optional(integer()),
+    /** Since 1.4: the requests of all receipts so far with one of these digests are that old. */
+    settledDigests: optional(list(anyText)),
+  },
   /** A standby has `count` copies of this request left after the receipts before `position`. */
   missed: {
     position: integer(),

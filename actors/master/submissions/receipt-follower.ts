@@ -27,7 +27,7 @@ export class ReceiptFollower {
   startAt(position: number | undefined): void {
     this.position = position;
     this.confirmedUpTo = position ?? 0;
-    this.unmatched.settledUpTo = 0;
+    this.unmatched.forgetSettled();
     this.unconfirmed = [];
   }
 

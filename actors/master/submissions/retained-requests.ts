@@ -36,6 +36,8 @@ export class RetainedRequests {
   readonly all = new Set<Retained>();
   /** By digest. */
   private readonly copies = new Map<string, Set<Retained>>();
+  /** By digest: when the newest copy was heard, even if it has been removed before older ones. */
+  private readonly lastHeardAtMs = new Map<string, number>();
   private bytes = 0;
 
   get isFull(): boolean {
@@ -51,9 +53,15 @@ export class RetainedRequests {
     return this.copies.get(digest)?.values().next().value;
   }
 
+  /** Whether there are copies, and none has arrived since the monotonic time `atMs`. */
+  isQuietSince(digest: string, atMs: number): boolean {
+    return (this.lastHeardAtMs.get(digest) ?? Number.POSITIVE_INFINITY) <= atMs;
+  }
+
   add(heard: Omit<Retained, 'heardAtMs'>, heardAtMs: number): Retained {
     const request = Object.assign(heard, { heardAtMs });
     this.copies.set(request.digest, (this.copies.get(request.digest) ?? new Set()).add(request));
+    this.lastHeardAtMs.set(request.digest, heardAtMs);
     this.all.add(request);
     this.bytes += countBytes(request);
     return request;
@@ -64,7 +72,9 @@ export class RetainedRequests {
     this.bytes -= countBytes(request);
     const copies = this.copies.get(request.digest)!;
     copies.delete(request);
-    if (copies.size === 0) this.copies.delete(request.digest);
+    if (copies.size > 0) return;
+    this.copies.delete(request.digest);
+    this.lastHeardAtMs.delete(request.digest);
   }
 
   /** Removes the copies that may be late, and were heard before the monotonic time `beforeMs`. */

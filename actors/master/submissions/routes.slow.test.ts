@@ -94,7 +94,48 @@ test.each(['its announcement', 'the tree'])(
   },
 );
 
+test('the receipt of a forwarded request cancels no new one at a successor that lacks it', () => {
+  const { cluster, masters, publish, count, replace } = start(3);
+  cluster.world.intercept = ({ subject, to }) =>
+    subject === 'mz.task.submit' && to !== 'm3' ? 'lose' : 'deliver';
+  publish('same', 2, 10);
+  cluster.run(limits.requestDelayMs + 1_500);
+  expect(count('same')).toBe(2);
+  cluster.world.intercept = () => 'deliver';
+  replace(masters[0], masters[1]);
+  publish('same', 3, 10);
+  expect(count('same')).toBe(5);
+});
+
+test('an old receipt keeps a standby from forwarding only one equal request', () => {
+  const { cluster, masters, publish, count, setRoute } = startWithRoutes();
+  masters[1].kill();
+  cluster.expireSessions(masters[1]);
+  publish('same', 1, FLOW_PAUSE_MS);
+  cluster.master('late');
+  cluster.run(500);
+  publish('other', 1, 10);
+  setRoute('m1', 'lose');
+  publish('same', 4, 10);
+  cluster.run(FLOW_PAUSE_MS);
+  expect(count('same')).toBe(4);
+});
+
 describe('a request that arrives after its receipt is not repeated', () => {
+  test('if an old equal one is committed with it', () => {
+    const { cluster, masters, publish, count, replace, setRoute } = startWithRoutes(3);
+    masters[0].kill();
+    setRoute('m3', 'lose');
+    publish('same', 1, limits.requestDelayMs + 100);
+    setRoute('m3', { delayMs: 2_000 });
+    publish('same', 1, 10);
+    expect(count('same')).toBe(0);
+    replace(masters[0], masters[1]);
+    replace(masters[1], masters[2]);
+    cluster.run(FLOW_PAUSE_MS);
+    expect(count('same')).toBe(2);
+  });
+
   test('after two failovers', () => {
     const { cluster, masters, publish, count, replace, setRoute } = startWithRoutes(3);
     setRoute('m3', { delayMs: LONGEST_DELAY_MS });

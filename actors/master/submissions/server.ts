@@ -238,11 +238,11 @@ export class SubmissionServer implements SubmissionSink {
   }
 
   private onCommitted(written: readonly Handled[]): void {
-    this.release(written);
     for (const { request } of written) this.recent.push(request.digest);
     if (this.recent.length > 2 * RECENT_RECEIPTS)
       this.recentFrom += this.recent.splice(0, this.recent.length - RECENT_RECEIPTS).length;
     this.deps.listener.announce(written, this.settledUpTo);
+    this.release(written);
     this.scheduleSettling();
   }
 

@@ -1,10 +1,15 @@
 /**
  * The receipts that have found no retained request. Either this master has missed the request, or
  * NATS still delays it. Nothing tells the two apart, so such a receipt cancels the next equal request
- * until `limits.requestDelayMs` has passed: by this master's count, or by the leader's.
+ * until `limits.requestDelayMs` has passed.
+ *
+ * A receipt is *settled* once a leader has announced that its request is older than that. The request
+ * came over our connection before that announcement, or never will. This holds even if we read the
+ * receipt late, or after a pause, and so cannot tell its age ourselves.
  */
 import { limits } from '#protocol/core/limits.ts';
 import type { Clock } from '../../ports/actor.ts';
+import type { Messages } from './messages.ts';
 
 export const TICK_MS = 1_000;
 /**
@@ -14,17 +19,15 @@ export const TICK_MS = 1_000;
 const KEPT_TICKS = limits.requestDelayMs / TICK_MS + 2;
 
 export class UnmatchedReceipts {
-  /**
-   * A leader has announced that the receipts before this index are older than NATS may delay a
-   * request. Their requests came over our connection before that announcement, or never will. This
-   * holds even if our process was paused, so that we cannot tell the age of a receipt ourselves.
-   */
-  settledUpTo = 0;
   private readonly clock: Clock;
   /** By digest. `tick` and `index` are those of the latest receipt. */
   private readonly receipts = new Map<string, { count: number; tick: number; index: number }>();
   /** By digest, only for reporting: cancelled requests that no receipt has followed. */
   private readonly doubted = new Map<string, { count: number; atMs: number }>();
+  /** All receipts before this index are settled. */
+  private settledUpTo = 0;
+  /** The same by digest, where that index is higher. */
+  private readonly settledByDigest = new Map<string, number>();
   private tickCount = 0;
 
   constructor(clock: Clock) {
@@ -39,19 +42,43 @@ export class UnmatchedReceipts {
     return this.receipts.has(digest);
   }
 
-  /** Whether this digest has unmatched receipts, and all of them are before `settledUpTo`. */
+  /** Whether this digest has unmatched receipts, and all of them are settled. */
   isSettled(digest: string): boolean {
-    return (this.receipts.get(digest)?.index ?? Number.POSITIVE_INFINITY) < this.settledUpTo;
+    const entry = this.receipts.get(digest);
+    return entry !== undefined && entry.index < this.getSettledUpTo(digest);
+  }
+
+  settle({ from, digests, settled = 0, settledDigests = [] }: Messages['handled']): void {
+    for (const digest of settledDigests) this.settledByDigest.set(digest, from + digests.length);
+    if (settled <= this.settledUpTo) return;
+    this.settledUpTo = settled;
+    for (const [digest, upTo] of this.settledByDigest)
+      if (upTo <= settled) this.settledByDigest.delete(digest);
+  }
+
+  /** Call it when the indexes of the receipts may start over. */
+  forgetSettled(): void {
+    this.settledUpTo = 0;
+    this.settledByDigest.clear();
   }
 
   add(digest: string, index: number): void {
-    if (this.isSettled(digest)) this.receipts.delete(digest);
+    // Settled receipts must not count towards the requests that a new one cancels.
+    if (this.isSettled(digest) && index >= this.getSettledUpTo(digest))
+      this.receipts.delete(digest);
     const count = (this.receipts.get(digest)?.count ?? 0) + 1;
     this.receipts.set(digest, { count, tick: this.tickCount, index });
     decrement(this.doubted, digest);
   }
 
-  /** Uses up a receipt for a request that has arrived. */
+  /** Uses up a settled receipt, and returns false if there is none. */
+  takeSettled(digest: string): boolean {
+    if (!this.isSettled(digest)) return false;
+    decrement(this.receipts, digest);
+    return true;
+  }
+
+  /** Uses up a receipt for a request that has arrived, and that it cancels. */
   take(digest: string): void {
     decrement(this.receipts, digest);
     const count = (this.doubted.get(digest)?.count ?? 0) + 1;
@@ -73,6 +100,10 @@ export class UnmatchedReceipts {
     for (const [digest, { tick }] of this.receipts)
       if (this.tickCount - tick >= KEPT_TICKS) this.receipts.delete(digest);
     for (const [digest, { atMs }] of this.doubted) if (atMs < oldestMs) this.doubted.delete(digest);
+  }
+
+  private getSettledUpTo(digest: string): number {
+    return Math.max(this.settledUpTo, this.settledByDigest.get(digest) ?? 0);
   }
 }
 
