@@ -167,8 +167,8 @@ function connectLocally(
   const { requestedOwner: owner, loginTimeoutMs = ISSUED_LOGIN_TIMEOUT_MS, signal } = options;
   const credentials = { kind: 'user' as const, ...login };
   /** Resolves with whether NATS may yet accept the connection. */
-  const renew = async () => {
-    const proof = { owner, signal, timeoutMs: PROOF_TIMEOUT_MS };
+  const renew = async (timeoutMs = PROOF_TIMEOUT_MS) => {
+    const proof = { owner, signal, timeoutMs, replyTimeoutMs: timeoutMs };
     const next = await proveAccount(port, proof).catch((error: unknown) =>
       isTransient(error) ? ('noAnswer' as const) : undefined,
     );
@@ -187,9 +187,9 @@ function connectLocally(
   };
   const mayRetry = async (waitedMs: number) => {
     // An agent-only host needs no long wait here, because `connectUser` starts over.
-    const mayWaitLong = (await renew()) && membership === undefined;
-    const longWaitMs = Math.min(ISSUED_LOGIN_TIMEOUT_MS, loginTimeoutMs);
-    return waitedMs < RELOAD_TIMEOUT_MS || (mayWaitLong && waitedMs < longWaitMs);
+    const longWaitMs = membership ? 0 : Math.min(ISSUED_LOGIN_TIMEOUT_MS, loginTimeoutMs);
+    const leftMs = Math.max(RELOAD_TIMEOUT_MS, longWaitMs) - waitedMs;
+    return leftMs > 0 && ((await renew(leftMs)) || waitedMs < RELOAD_TIMEOUT_MS);
   };
   // Not `localhost`: on ::1, any local user could be listening on the same port.
   const address = membership ? toAddress(membership) : { url: `nats://127.0.0.1:${port}` };
