@@ -62,6 +62,8 @@ export class PublishWorkload implements Workload {
   private readonly records = new Map<string, PublishRecord>();
   /** By process: when it heard each publish. */
   private readonly heardAtMs = new Map<MasterActor, Map<Publish, number>>();
+  /** By payload, of which each publish has its own. */
+  private readonly sentAtMs = new WeakMap<Uint8Array, number>();
   private readonly owed: HeardPublishes[] = [];
   private stoppedAtMs: number | undefined;
   /** The route to this master drops requests, or holds them back until `untilMs`. */
@@ -126,6 +128,7 @@ export class PublishWorkload implements Workload {
       if (message.subject !== subjects.endpoint('task.submit')) return;
       const record = this.records.get(decode(message.payload).value.name as string)!;
       record.publishedAtMs.push(world.nowMs);
+      this.sentAtMs.set(message.payload, world.nowMs);
       publishes.set(message, { record, atMs: world.nowMs });
     };
     world.server.onDelivered = (to, message, queue) => {
@@ -233,7 +236,10 @@ export class PublishWorkload implements Workload {
     const leftMs = brokenRoute?.to === to ? brokenRoute.untilMs - this.world.nowMs : 0;
     if (leftMs > 0) return brokenRoute!.drops ? 'lose' : { delayMs: leftMs };
     const { chance, msMax } = Buffer.from(payload).includes('"slow') ? LONG_DELAY : SKEW;
-    return random.chance(chance) ? { delayMs: random.between(0, msMax) } : 'deliver';
+    if (!random.chance(chance)) return 'deliver';
+    // A stalled route may have held the request already. The contract bounds the sum of the delays.
+    const allowedMs = this.sentAtMs.get(payload)! + LONG_DELAY.msMax - this.world.nowMs;
+    return { delayMs: Math.min(random.between(0, msMax), Math.max(0, allowedMs)) };
   }
 
   private getRecord(name: string, kind: PublishRecord['kind'], isInvalid: boolean): PublishRecord {
