@@ -209,7 +209,6 @@ export class SubmissionListener {
    * idempotency key all the same: that is safe, and its sender may be waiting for an answer.
    */
   private mayBeHandled(delivery: Delivery, digest: string): boolean {
-    if (this.unmatched.isSettled(digest)) return false;
     return this.unmatched.has(digest) && (this.sink === undefined || !hasKey(delivery));
   }
 
@@ -277,8 +276,9 @@ export class SubmissionListener {
     if (this.lifecycle.matches('leading')) return;
     const isApplied = this.follower.applyAnnounced(from, digests);
     if (!isApplied && !this.lifecycle.matches('standby.reading')) this.suspectGap();
-    // The leader lives, and would have handled a new request by now.
-    this.requests.removeLate(this.ports.clock.monotonicMs() - limits.requestDelayMs);
+    // The leader lives, and would have handled a new request by now, unless it has missed it.
+    const beforeMs = this.ports.clock.monotonicMs() - limits.requestDelayMs;
+    for (const { digest } of this.requests.takeLate(beforeMs)) this.unmatched.doubt(digest);
     if (this.requests.all.size === 0) this.dropped.clear();
     this.scheduleTick();
   }

@@ -49,8 +49,10 @@ export class RetainedRequests {
     return this.all.size < limits.retainedRequests && this.bytes < bytesMax;
   }
 
+  /** Passes over copies that may be late while there are others, because those keep the doubt. */
   findOldest(digest: string): Retained | undefined {
-    return this.copies.get(digest)?.values().next().value;
+    const copies = this.copies.get(digest);
+    return copies?.values().find(({ mayBeLate }) => !mayBeLate) ?? copies?.values().next().value;
   }
 
   /** Whether there are copies, and none has arrived since the monotonic time `atMs`. */
@@ -78,11 +80,14 @@ export class RetainedRequests {
   }
 
   /** Removes the copies that may be late, and were heard before the monotonic time `beforeMs`. */
-  removeLate(beforeMs: number): void {
+  takeLate(beforeMs: number): Retained[] {
+    const late: Retained[] = [];
     for (const request of this.all) {
       if (request.heardAtMs >= beforeMs) break;
-      if (request.mayBeLate) this.remove(request);
+      if (request.mayBeLate) late.push(request);
     }
+    for (const request of late) this.remove(request);
+    return late;
   }
 
   clear(): void {

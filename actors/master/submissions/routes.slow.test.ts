@@ -107,18 +107,20 @@ test('the receipt of a forwarded request cancels no new one at a successor that 
   expect(count('same')).toBe(5);
 });
 
-test('an old receipt keeps a standby from forwarding only one equal request', () => {
-  const { cluster, masters, publish, count, setRoute } = startWithRoutes();
+test('an old receipt keeps a standby from forwarding only one equal request, and that is reported', () => {
+  const { cluster, masters, publish, count, replace, setRoute } = startWithRoutes();
   masters[1].kill();
   cluster.expireSessions(masters[1]);
   publish('same', 1, FLOW_PAUSE_MS);
-  cluster.master('late');
+  const late = cluster.master('late');
   cluster.run(500);
   publish('other', 1, 10);
   setRoute('m1', 'lose');
   publish('same', 4, 10);
   cluster.run(FLOW_PAUSE_MS);
-  expect(count('same')).toBe(4);
+  replace(masters[0], late);
+  cluster.run(1_000);
+  expect([count('same'), readDropped(late)]).toEqual([4, 1]);
 });
 
 describe('a request that arrives after its receipt is not repeated', () => {
@@ -127,8 +129,8 @@ describe('a request that arrives after its receipt is not repeated', () => {
     masters[0].kill();
     setRoute('m3', 'lose');
     publish('same', 1, limits.requestDelayMs + 100);
-    setRoute('m3', { delayMs: 2_000 });
-    publish('same', 1, 10);
+    setRoute('m3', { delayMs: LONGEST_DELAY_MS });
+    publish('same', 1, 1_000);
     expect(count('same')).toBe(0);
     replace(masters[0], masters[1]);
     replace(masters[1], masters[2]);
@@ -171,19 +173,36 @@ describe('a request that arrives after its receipt is not repeated', () => {
     },
   );
 
-  test.each([20, 4_000])('if a frozen host hears it %i ms after the settled receipt', (lagMs) => {
+  test.each([
+    { frozenMs: 7_000, lagMs: 20, gapsMs: [] },
+    { frozenMs: 7_000, lagMs: 4_000, gapsMs: [] },
+    { frozenMs: 7_000, lagMs: 20, gapsMs: [8_000] },
+    { frozenMs: 9_000, lagMs: 20, gapsMs: [7_000] },
+  ])('if a frozen host hears it after the settled receipt: %j', ({ frozenMs, lagMs, gapsMs }) => {
     const { cluster, masters, publish, count, replace } = start();
     const { clock } = cluster.world;
-    const thawAtMs = clock.monotonicMs() + 7_000;
+    const thawAtMs = clock.monotonicMs() + frozenMs;
     cluster.world.intercept = ({ subject, to }) => {
-      const delayMs = Math.max(0, thawAtMs - clock.monotonicMs());
-      if (to !== 'm2') return 'deliver';
+      const delayMs = thawAtMs - clock.monotonicMs();
+      if (to !== 'm2' || delayMs <= 0) return 'deliver';
       if (subject === 'mz.task.submit') return { delayMs: delayMs + lagMs };
       return subject === 'mz.submissions.all' ? { delayMs } : 'deliver';
     };
-    publish('single', 1, 20_000);
+    for (const gapMs of [...gapsMs, 25_000]) publish('same', 1, gapMs);
     replace(masters[0], masters[1]);
-    expect([count('single'), readDropped(masters[1])]).toEqual([1, 0]);
+    expect(count('same')).toBe(gapsMs.length + 1);
+  });
+
+  test('if it follows an equal one that was forwarded', () => {
+    const { cluster, masters, publish, count, replace, setRoute } = startWithRoutes(3);
+    cluster.world.intercept = ({ subject, to }) =>
+      subject === 'mz.task.submit' && to !== 'm3' ? 'lose' : 'deliver';
+    publish('same', 1, limits.requestDelayMs + 1_500);
+    setRoute('m2', { delayMs: 2_000 });
+    publish('same', 1, 2_500);
+    replace(masters[0], masters[1]);
+    cluster.run(FLOW_PAUSE_MS);
+    expect(count('same')).toBe(2);
   });
 
   test.each([1, 2])('if it was handled before the standby joined %i masters', (masterCount) => {

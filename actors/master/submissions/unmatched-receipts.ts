@@ -22,6 +22,8 @@ export class UnmatchedReceipts {
   private readonly clock: Clock;
   /** By digest. `tick` and `index` are those of the latest receipt. */
   private readonly receipts = new Map<string, { count: number; tick: number; index: number }>();
+  /** By digest: settled receipts. They cancel no later request, but mark it as `mayBeLate`. */
+  private readonly settled = new Map<string, { count: number; tick: number }>();
   /** By digest, only for reporting: cancelled requests that no receipt has followed. */
   private readonly doubted = new Map<string, { count: number; atMs: number }>();
   /** All receipts before this index are settled. */
@@ -35,17 +37,13 @@ export class UnmatchedReceipts {
   }
 
   get isEmpty(): boolean {
-    return this.receipts.size + this.doubted.size === 0;
+    return this.receipts.size + this.settled.size + this.doubted.size === 0;
   }
 
+  /** Whether this digest has a receipt that is not settled. */
   has(digest: string): boolean {
+    this.moveIfSettled(digest);
     return this.receipts.has(digest);
-  }
-
-  /** Whether this digest has unmatched receipts, and all of them are settled. */
-  isSettled(digest: string): boolean {
-    const entry = this.receipts.get(digest);
-    return entry !== undefined && entry.index < this.getSettledUpTo(digest);
   }
 
   settle({ from, digests, settled = 0, settledDigests = [] }: Messages['handled']): void {
@@ -63,9 +61,7 @@ export class UnmatchedReceipts {
   }
 
   add(digest: string, index: number): void {
-    // Settled receipts must not count towards the requests that a new one cancels.
-    if (this.isSettled(digest) && index >= this.getSettledUpTo(digest))
-      this.receipts.delete(digest);
+    this.moveIfSettled(digest);
     const count = (this.receipts.get(digest)?.count ?? 0) + 1;
     this.receipts.set(digest, { count, tick: this.tickCount, index });
     decrement(this.doubted, digest);
@@ -73,14 +69,20 @@ export class UnmatchedReceipts {
 
   /** Uses up a settled receipt, and returns false if there is none. */
   takeSettled(digest: string): boolean {
-    if (!this.isSettled(digest)) return false;
-    decrement(this.receipts, digest);
-    return true;
+    this.moveIfSettled(digest);
+    const exists = this.settled.has(digest);
+    decrement(this.settled, digest);
+    return exists;
   }
 
   /** Uses up a receipt for a request that has arrived, and that it cancels. */
   take(digest: string): void {
     decrement(this.receipts, digest);
+    this.doubt(digest);
+  }
+
+  /** Notes that a request was dropped, although it may have been a new one. */
+  doubt(digest: string): void {
     const count = (this.doubted.get(digest)?.count ?? 0) + 1;
     if (count > 1 || this.doubted.size < limits.retainedRequests)
       this.doubted.set(digest, { count, atMs: this.clock.monotonicMs() });
@@ -97,13 +99,19 @@ export class UnmatchedReceipts {
   tick(): void {
     const oldestMs = this.clock.monotonicMs() - limits.retainedMs;
     this.tickCount += 1;
-    for (const [digest, { tick }] of this.receipts)
-      if (this.tickCount - tick >= KEPT_TICKS) this.receipts.delete(digest);
+    for (const entries of [this.receipts, this.settled])
+      for (const [digest, { tick }] of entries)
+        if (this.tickCount - tick >= KEPT_TICKS) entries.delete(digest);
     for (const [digest, { atMs }] of this.doubted) if (atMs < oldestMs) this.doubted.delete(digest);
   }
 
-  private getSettledUpTo(digest: string): number {
-    return Math.max(this.settledUpTo, this.settledByDigest.get(digest) ?? 0);
+  private moveIfSettled(digest: string): void {
+    const entry = this.receipts.get(digest);
+    if (entry === undefined) return;
+    if (entry.index >= Math.max(this.settledUpTo, this.settledByDigest.get(digest) ?? 0)) return;
+    const count = (this.settled.get(digest)?.count ?? 0) + entry.count;
+    this.settled.set(digest, { count, tick: entry.tick });
+    this.receipts.delete(digest);
   }
 }
 
