@@ -143,20 +143,27 @@ export class PublishWorkload implements Workload {
   /**
    * No standby listens before the cluster has receipts. A leader from that time that is deposed
    * without them must drop its requests, because it cannot tell which of them a successor has served.
+   * The same holds for a master that is elected at its start, and deposed before its first read of
+   * the receipts has ended. It has never been a standby.
    */
   private excuseLeadersWithoutReceipts(logOracle: LogOracle): void {
     const earlyLeaders = new Set<string>();
+    const starting = new Set<string>();
+    const excuse = (name: string) =>
+      this.heardAtMs.delete(this.nodes.find((node) => node.name === name)!.process.actor!);
     let hasReceipts = false;
     logOracle.onSlot((slot) => {
       for (const operation of appliedOperations(slot))
         hasReceipts ||= operation.kind === 'create' && operation.path === treePaths.receipts;
     });
     this.world.events.listen((name, event) => {
+      if (event === 'process started') starting.add(name);
+      if (event === 'log deposed' && starting.has(name)) excuse(name);
       if (!ROLE_CHANGE.test(event)) return;
+      if (/> (leading|standby.following)$/.test(event)) starting.delete(name);
       const wasEarlyLeader = earlyLeaders.delete(name);
       if (event.endsWith('> leading') && !hasReceipts) earlyLeaders.add(name);
-      if (event.endsWith('leading > off') && wasEarlyLeader)
-        this.heardAtMs.delete(this.nodes.find((node) => node.name === name)!.process.actor!);
+      if (event.endsWith('leading > off') && wasEarlyLeader) excuse(name);
     });
   }
 
