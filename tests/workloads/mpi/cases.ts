@@ -144,7 +144,8 @@ export function defineMpiTests(
     ['openmpi5', '--no-mpi --', /^1 ranks, sum 1\n1 ranks, sum 1$/m],
     [
       'openmpi5',
-      '-- mpirun --oversubscribe --bind-to none -n 2',
+      // Over TCP, Open MPI warns if it cannot pair all of the host's network interfaces.
+      '-- mpirun --oversubscribe --bind-to none --mca btl self,sm -n 2',
       /^2 ranks, sum 3\n2 ranks, sum 3$/m,
     ],
   ])('a gang runs ranks alone only on request: %s %s', async (library, words, expected) => {
