@@ -130,7 +130,12 @@ test('two applications share by their guarantees, and preemption fails no Spark 
 
 test('mistakes end in errors that name them', async () => {
   // A new leader calls no request too large while a larger agent may still register.
-  const tooLarge = { command: 'true', resources: { mem: 10_137 }, gang: { ranks: 1 } };
+  const tooLarge = {
+    name: 'large',
+    command: 'true',
+    resources: { mem: 10_137 },
+    gang: { ranks: 1 },
+  };
   await poll(() => request('plan', tooLarge)).toMatchObject({ never: true });
   const driver = await submit(SPARK_4, '--num-executors', '1');
   for (const [name, value, message] of [
