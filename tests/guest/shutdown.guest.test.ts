@@ -39,7 +39,7 @@ async function expectRequeued(account: Account, ...names: string[]) {
   for (const name of names) {
     expect(tasks[name], name).toMatchObject({ state: 'TASK_FINISHED' });
     const reasons = tasks[name]!.history.map(({ reason }) => reason);
-    expect(reasons, name).toContain('REASON_AGENT_RESTARTED');
+    expect(reasons, JSON.stringify(tasks[name])).toContain('REASON_AGENT_RESTARTED');
   }
   return tasks;
 }
