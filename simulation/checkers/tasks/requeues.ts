@@ -20,7 +20,9 @@ export function* validateCause(
   if (isFinal(state) || isPrefetched || task.request.requeue === false) return;
   if (!REQUEUE_REASONS.test(reason)) return;
   const { attempts } = task.versions.at(-2)!.node;
-  const cause = listCauses(task).find(({ attempt }) => attempt === attempts);
+  // An earlier attempt's late success may end the task in the same write. It then counts as the last.
+  const isMoved = task.node.state === 'TASK_FINISHED' && task.node.attempt?.attemptId !== attemptId;
+  const cause = listCauses(task).find(({ attempt }) => attempt === attempts - Number(isMoved));
   if (cause?.reason !== reason)
     yield `was requeued with ${reason} after ${attemptId}, but has the cause ${cause?.reason}`;
   const ranks = rankIds.map((id) => facts.processes.get(id));
