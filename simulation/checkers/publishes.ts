@@ -67,9 +67,12 @@ export function checkHeard(
       (atMs) => atMs >= connectedAtMs + FLOW_PAUSE_MS,
     );
     // Even in an excepted flow, each dropped request is matched by the outcome of an unheard one.
+    // But that outcome may be an error event that a leader has committed and not sent. A successor
+    // can send it only if it retains the request, so we cannot count on it.
+    const mayLackEvents = isInvalid && heard.length < record.publishedAtMs.length;
     const isLost =
       kind === 'plain'
-        ? [0, ...coveredFlows].some(lacksOutcomesSince)
+        ? [...(mayLackEvents ? [] : [0]), ...coveredFlows].some(lacksOutcomesSince)
         : !isInvalid && outcomes.size === 0;
     const isUnanswered = kind === 'asked' && !mayLoseAnswers && answers.size === 0;
     if (isLost || isUnanswered)
