@@ -48,6 +48,21 @@ describe('a quorum', () => {
     expect(describeMembers(cluster)).toBe('1,2,3');
   });
 
+  it('compares the version of a reconfig with that of one that has changed no server', () => {
+    for (let gapUs = 0; gapUs <= 5000; gapUs += 250) {
+      const cluster = new Cluster({ seed: 1, spare: 1 }).ready();
+      const client = cluster.client();
+      reconfigureTo(cluster, client, [1], [4]);
+      cluster.run(2000);
+      const version = cluster.leader()!.process.actor!.tree().get(CONFIG_PATH, SUPER).stat.mzxid;
+      requestReconfig(cluster, client, 'same servers', { joining: serverLine(4, 'observer') });
+      cluster.run(gapUs / 1000);
+      requestReconfig(cluster, client, 'outdated', { leaving: '4', version });
+      cluster.run(1000);
+      expect(describeMembers(cluster), `after ${gapUs} µs`).toBe('1 4');
+    }
+  });
+
   it.each([1, 2, 3, 4, 5, 6, 7, 8])(
     'changes its members without losing a write, seed %i',
     (seed) => {

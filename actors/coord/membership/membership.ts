@@ -15,7 +15,6 @@ import type { Configuration, Identity, QuorumMember } from '#protocol/znodes/ope
 import type { Clock, Logger } from '../../ports/actor.ts';
 import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { Paxos } from '../paxos/model/contract.ts';
-import { sameServers } from '../paxos/model/quorum.ts';
 import type {
   Announcement,
   PeerMessage,
@@ -368,9 +367,10 @@ export class MembershipManager {
    */
   private mayPropose(): boolean {
     const { paxos, tree } = this.deps;
-    const { role, isReconfiguring, configuration } = paxos.status();
+    const { role, isReconfiguring, configurationSlot } = paxos.status();
     if (role !== 'leading' || isReconfiguring || paxos.freeSlots() === 0) return false;
-    return sameServers(tree().configuration, configuration);
+    // Equal servers would not show that: a reconfig that changes none still changes the version.
+    return tree().slot >= configurationSlot;
   }
 
   private propose(configuration: Configuration): void {

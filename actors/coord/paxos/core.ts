@@ -266,6 +266,7 @@ export class PaxosCore implements Paxos {
       decidedUpTo: state.decidedUpTo,
       acceptedUpTo: state.log.lastSlot,
       configuration: state.configuration,
+      configurationSlot: state.configurationSlot,
       isReconfiguring:
         state.leadership !== undefined && state.leadership.barrier > state.decidedUpTo,
       isFetching: state.fetching !== undefined,

@@ -236,6 +236,8 @@ export interface PaxosStatus {
   readonly acceptedUpTo: Slot;
   /** The latest decided configuration. */
   readonly configuration: Configuration;
+  /** Its slot, or that of a later snapshot from which this member has it. */
+  readonly configurationSlot: Slot;
   /** Whether this member leads and has proposed a configuration that is not yet decided. */
   readonly isReconfiguring: boolean;
   /** Whether this member is fetching decided entries from a peer. */
