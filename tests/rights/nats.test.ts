@@ -224,6 +224,10 @@ test('redacted fields are visible to their owner, and not readable in any znode'
 const isServiceChanging = () =>
   /deploying|stopping|removing/.test(JSON.stringify(users.do('local', 'service.list')));
 
+/** An agent measures its volumes at its own time, whatever a user has requested. */
+const omitVolumeUsage = (reply: unknown) =>
+  JSON.parse(JSON.stringify(reply, (key, value) => (key === 'usedMiB' ? undefined : value)));
+
 describe.each(rows)('%s (%s) %j', (name, rule, payload) => {
   const seen = () =>
     [
@@ -236,7 +240,7 @@ describe.each(rows)('%s (%s) %j', (name, rule, payload) => {
       'role.list',
       'policy.get',
       'user.list',
-    ].map((each) => users.do('local', each));
+    ].map((each) => omitVolumeUsage(users.do('local', each)));
 
   test('is denied to unauthorized and unknown users, and changes nothing', () => {
     users.cluster.run(200);
