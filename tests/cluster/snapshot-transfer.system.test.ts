@@ -5,7 +5,14 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { pause, requestJson, startCluster, type TestCluster } from './harness.ts';
+import {
+  longTimeout,
+  pause,
+  RETRY_TIMEOUT_MS,
+  requestJson,
+  startCluster,
+  type TestCluster,
+} from './harness.ts';
 
 const ZNODES = 10_000;
 /** Enough data that the peers take a snapshot after the burst and truncate the log before it. */
@@ -29,6 +36,11 @@ it('a coord that missed many writes catches up from a snapshot', async () => {
   const lagging = leader === 'coord-1' ? 'coord-2' : 'coord-1';
   const laggingId = Number(lagging.slice('coord-'.length));
   await cluster.kill(lagging);
+  // Until NATS has noticed the closed connection, it gives a third of the requests to the dead coord.
+  const probe = () => requestJson(client, 'mz.znode.exists', { path: '/' }, RETRY_TIMEOUT_MS);
+  await expect
+    .poll(() => Promise.all(Array.from({ length: 30 }, probe)), longTimeout)
+    .toHaveLength(30);
 
   const data = 'x'.repeat(VALUE_BYTES);
   expect(
