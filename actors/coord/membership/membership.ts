@@ -369,7 +369,7 @@ export class MembershipManager {
     const { paxos, tree } = this.deps;
     const { role, isReconfiguring, configurationSlot } = paxos.status();
     if (role !== 'leading' || isReconfiguring || paxos.freeSlots() === 0) return false;
-    // Equal servers would not show that: a reconfig that changes none still changes the version.
+    // We compare slots, because a reconfig that changes no server still changes the version.
     return tree().slot >= configurationSlot;
   }
 

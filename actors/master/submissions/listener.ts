@@ -150,7 +150,10 @@ export class SubmissionListener {
     this.lifecycle.trySend({ type: 'STOPPED' });
   }
 
-  /** Tells all masters that the leader has committed and answered these requests, which it retains. */
+  /**
+   * Tells all masters that the leader has committed and answered these requests. Call it before they
+   * are released. The receipts before the index `settled` are older than `limits.requestDelayMs`.
+   */
   announce(handled: readonly Omit<Answered, 'index'>[], settled: number): void {
     if (!this.hasReceipts) return;
     const sinceMs = this.ports.clock.monotonicMs() - limits.requestDelayMs;

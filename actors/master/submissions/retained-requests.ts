@@ -13,8 +13,8 @@ export interface Retained extends Delivery {
   /** For lack of memory only the first byte of the payload was kept, so it can only be refused. */
   readonly isTruncated: boolean;
   /**
-   * It arrived just after a settled receipt of an equal request. It is a new one unless NATS has
-   * delayed it for longer than it may, as when this host was frozen.
+   * The request arrived just after a settled receipt of an equal one. It is new, unless NATS has
+   * delayed it for longer than `limits.requestDelayMs`, as when this host was frozen.
    */
   readonly mayBeLate: boolean;
   /** Monotonic. */
@@ -49,7 +49,10 @@ export class RetainedRequests {
     return this.all.size < limits.retainedRequests && this.bytes < bytesMax;
   }
 
-  /** Passes over copies that may be late while there are others, because those keep the doubt. */
+  /**
+   * Returns a copy with `mayBeLate` only if there is no other. If a receipt cancelled the marked copy
+   * first, the standby would forward the unmarked one, and its task could run twice.
+   */
   findOldest(digest: string): Retained | undefined {
     const copies = this.copies.get(digest);
     return copies?.values().find(({ mayBeLate }) => !mayBeLate) ?? copies?.values().next().value;

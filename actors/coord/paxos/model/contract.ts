@@ -236,7 +236,7 @@ export interface PaxosStatus {
   readonly acceptedUpTo: Slot;
   /** The latest decided configuration. */
   readonly configuration: Configuration;
-  /** Its slot, or that of a later snapshot from which this member has it. */
+  /** The slot of `configuration`, or of a later snapshot from which this member has loaded it. */
   readonly configurationSlot: Slot;
   /** Whether this member leads and has proposed a configuration that is not yet decided. */
   readonly isReconfiguring: boolean;
