@@ -264,12 +264,12 @@ describe('an agent with another protocol version', () => {
 
 describe('the cluster version', () => {
   test.each(['', '1.2'])(
-    '"%s" is refused, because only release 1.3 upgrades from it',
+    '"%s" is refused, because only release 1.4 upgrades from it',
     (version) => {
       const cluster = new SmallCluster(version);
       cluster.master('m1');
       cluster.run(1000);
-      expect(String(cluster.crashes.splice(0))).toContain('upgrades only from 1.3');
+      expect(String(cluster.crashes.splice(0))).toContain('upgrades only from 1.4');
     },
   );
 
@@ -280,17 +280,17 @@ describe('the cluster version', () => {
       cluster.run(1000);
       return cluster.ask('cluster.state', {}).clusterVersion;
     };
-    cluster.coord.write('set', { path: treePaths.root, data: '1.3' });
+    cluster.coord.write('set', { path: treePaths.root, data: '1.4' });
     const master = cluster.master('m1');
     cluster.run(1000);
     const agent = cluster.agent('a1', master);
-    agent.version = '1.3.0+1aafb4e8';
+    agent.version = '1.4.0+0f09dac4';
     agent.register();
-    expect(finalize('1.3')).toBe('1.3');
-    const before = cluster.submit({ name: 'before', resources: { cpus: 0.1 } });
     expect(finalize('1.4')).toBe('1.4');
+    const before = cluster.submit({ name: 'before', resources: { cpus: 0.1 } });
+    expect(finalize('1.5')).toBe('1.5');
     cluster.submit({ name: 'after', resources: { cpus: 0.1 } });
-    expect(finalize('1.3')).toBe('1.4');
+    expect(finalize('1.4')).toBe('1.5');
     agent.register();
     cluster.run(1000);
     expect(agent.started).toEqual([cluster.attempt(before)]);

@@ -16,9 +16,9 @@ test.each([
   expect(isOlderMinorRelease(one, other)).toBe(expected);
 });
 
-test.each(['', '1.2', '1.2.0+a7c812a9'])('data of "%s" must go through release 1.3', (data) => {
+test.each(['', '1.2', '1.2.0+a7c812a9'])('data of "%s" must go through release 1.4', (data) => {
   const found = decodeClusterVersion(Buffer.from(data));
-  expect(() => assertUpgradable(found, 'the disk')).toThrow(/release 1\.3.*upgrade finalize/);
+  expect(() => assertUpgradable(found, 'the disk')).toThrow(/release 1\.4.*upgrade finalize/);
 });
 
 test.each(['1.99', '2.0', '2', 'garbage'])(

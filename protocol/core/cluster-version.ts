@@ -6,9 +6,9 @@
 import { MesozooError } from './errors.ts';
 
 /** The cluster version that this release gives a new cluster, and a finalized one. */
-export const LATEST_CLUSTER_VERSION = '1.4';
+export const LATEST_CLUSTER_VERSION = '1.5';
 /** The previous minor release: this one upgrades from no other. */
-export const OLDEST_CLUSTER_VERSION = '1.3';
+export const OLDEST_CLUSTER_VERSION = '1.4';
 
 export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
 

@@ -65,7 +65,7 @@ beforeEach(async () => {
   image.tree.restore({
     ...image.tree.find('/')!.record(),
     path: '/mesozoo',
-    data: Buffer.from('1.3'),
+    data: Buffer.from('1.4'),
     acl,
   });
   await writeQuorum(data, image, [1, 2]);
@@ -171,9 +171,9 @@ test('a recovery asks first, and fences the old disks', async () => {
 });
 
 test('a recovery does not finalize an upgrade', async () => {
-  data.write('cluster.json', { ...data.readCluster(), version: '1.3.0' });
+  data.write('cluster.json', { ...data.readCluster(), version: '1.4.0' });
   await recoverQuorum(data, async () => true);
-  expect(data.readCluster()!.version).toBe('1.3.0');
+  expect(data.readCluster()!.version).toBe('1.4.0');
 });
 
 test('the highest ballot wins an undecided slot, and a gap is reported', async () => {

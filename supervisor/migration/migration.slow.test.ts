@@ -227,7 +227,7 @@ test('znodes that cannot be served are all named, and can be excluded', async ()
 
 test('a stopped cluster keeps its znodes, secrets and higher zxid', async () => {
   const own = createImage({
-    '/mesozoo': { data: Buffer.from('1.3') },
+    '/mesozoo': { data: Buffer.from('1.4') },
     '/config': {},
     '/config/own': {},
     '/both': {},
@@ -261,7 +261,7 @@ test("an export leaves out the cluster's znodes and the sessions that began on i
   const [imported] = (await read()).sessions.all.values();
   const id = '0100000000000001' as SessionId;
   const image = createImage({
-    '/mesozoo': { data: Buffer.from('1.3') },
+    '/mesozoo': { data: Buffer.from('1.4') },
     '/old': { owner: imported!.id },
     '/new': { owner: id },
   });

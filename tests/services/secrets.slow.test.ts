@@ -2,7 +2,6 @@
 import { createHash } from 'node:crypto';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { SUPER } from '#actors/coord/testing/reconfiguring.ts';
-import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
 import { FakeCluster, FakeTerminal } from '#cli/testing/fake-cluster.ts';
 import type { AuditEntry } from '#protocol/auth/user-api.ts';
 import { MultiUserCluster, request } from '../rights/multi-user-cluster.ts';
@@ -106,12 +105,6 @@ test('no reply and no znode has a value or its plain digest, and changes are aud
       'ada secret.remove unused owner=ada true',
     ]),
   );
-});
-
-test('no secret is set before the upgrade is finalized', () => {
-  const cluster = new SmallCluster('1.3');
-  cluster.lead(cluster.master('m1'));
-  expect(cluster.refusal('secret.set', { name, value: VALUE }).code).toBe('NOT_FINALIZED');
 });
 
 describe('mesozoo secret set', () => {

@@ -97,12 +97,12 @@ describe('the disk of an earlier release', () => {
     const storage = createDisk(version, withoutBallot);
     const readFiles = () => names(storage).map((name) => Buffer.from(storage.read(name)));
     const before = readFiles();
-    expect(() => openLog(storage)).toThrow('upgrades only from 1.3');
+    expect(() => openLog(storage)).toThrow('upgrades only from 1.4');
     storage.settle();
     expect(readFiles()).toEqual(before);
   });
 
-  it('is read, with its old entries, if release 1.3 has finalized it', () => {
-    expect(openLog(createDisk('1.3', withoutBallot)).recovered.accepted).toHaveLength(1);
+  it('is read, with its old entries, if release 1.4 has finalized it', () => {
+    expect(openLog(createDisk('1.4', withoutBallot)).recovered.accepted).toHaveLength(1);
   });
 });

@@ -4,8 +4,8 @@ import { limits } from '#protocol/core/limits.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
-function start(clusterVersion?: string) {
-  const cluster = new SmallCluster(clusterVersion);
+function start() {
+  const cluster = new SmallCluster();
   const master = cluster.master('m1');
   cluster.lead(master);
   const passDays = (days: number) => {
@@ -58,13 +58,6 @@ test.each([false, true])('an expired user is no unknown principal (damage: %s)',
   expect([logIn('ada'), logIn('marathon')]).toEqual([undefined, isDamaged ? undefined : 'local']);
   cluster.ask('user.add', { name: 'ada' });
   expect(logIn('ada')).toBe('ada');
-});
-
-test('no user expires while release 1.3, which would admit the name again, may return', () => {
-  const { passDays, list, addAndRemove } = start('1.3');
-  addAndRemove('ada');
-  passDays(9);
-  expect(list(treePaths.users)).toEqual(['ada']);
 });
 
 test('gone agents block no drain and expire, except one that still tries to register', () => {

@@ -19,10 +19,11 @@ import { findAddonDirectories, packInstallation } from '#supervisor/install/arch
 
 const COMMITS = {
   '1.3.0': '1aafb4e8d77d3941edddac513da5e84c722a642f',
+  '1.4.0': '0f09dac482484d93d4e2e51481e2497efdc039c1',
 };
 type EarlierRelease = keyof typeof COMMITS;
 /** The release from which this checkout can be upgraded without a stop. */
-export const PREVIOUS_RELEASE = '1.3.0';
+export const PREVIOUS_RELEASE = '1.4.0';
 
 const root = resolve(import.meta.dirname, '../../..');
 const run = promisify(execFile);

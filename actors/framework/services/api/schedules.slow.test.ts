@@ -160,12 +160,6 @@ describe('applying', () => {
     expect(listNames()).toEqual(['own', 'taken']);
   });
 
-  test('is refused before the upgrade is finalized', () => {
-    world.cluster.coord.write('set', { path: treePaths.root, data: '1.3' });
-    world.failOver();
-    expect(apply({ [name]: backup }).error).toMatchObject({ code: 'NOT_FINALIZED' });
-  });
-
   test('is the only way to change the schedule', () => {
     deploy();
     const request = { schedule: '@daily', replace: true, task: { name, command: 'true' } };

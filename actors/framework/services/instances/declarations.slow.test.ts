@@ -94,7 +94,7 @@ test('a stored version without a container user keeps its account until it sets 
   const path = `${treePaths.serviceVersions}/web-1`;
   const record = JSON.parse(Buffer.from(coord.nodes.get(path)!.data).toString());
   coord.write('set', { path, data: JSON.stringify({ ...record, containerUser: undefined }) });
-  setClusterVersion('1.3');
+  setClusterVersion('1.4');
   expect(getNotes()).toContain('USER is ignored');
   world.deploy(app);
   expect(getNotes()).toContain('runs as the account');
@@ -171,13 +171,13 @@ test('the grant is stored as release 1.2 can read it, whose image-user allows no
   const earlier = { to: 'ada', right: 'image-user' };
   const stored = [{ to: 'ada', right: 'submit' }, earlier];
   world.cluster.coord.write('create', { path: treePaths.grants, data: JSON.stringify(stored) });
-  setClusterVersion('1.3');
+  setClusterVersion('1.4');
   expect(applyAsAda()).toMatchObject(refused);
   expect(() => world.call('user.grant', earlier)).toThrow('grant "docker"');
   expect(() => world.call('user.grant', { ...grant, role: 'lab' })).toThrow('omit the role');
   world.call('user.grant', grant);
   world.call('user.revoke', earlier);
-  setClusterVersion('1.3');
+  setClusterVersion('1.4');
   expect(world.call('user.grants').grants).toEqual([stored[0], grant]);
   const { data } = world.cluster.coord.nodes.get(treePaths.grants)!;
   expect(JSON.parse(Buffer.from(data).toString())).toMatchObject(stored);

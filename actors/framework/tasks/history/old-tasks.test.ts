@@ -8,7 +8,6 @@ import { createSubjects } from '#protocol/nats/subjects.ts';
 import { DAY_MS } from '#protocol/tasks/history-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
-import { treePaths } from '#protocol/znodes/paths.ts';
 import { MemoryHistory } from './memory-store.ts';
 import type { ReplicaStatus } from './messages.ts';
 import type { HistoryLimits } from './options.ts';
@@ -22,8 +21,8 @@ function addMaster(id: string, historyLimits: Partial<HistoryLimits> = {}) {
   return { ...cluster.master(id, { history, historyLimits, retention: { count: 0 } }), history };
 }
 
-function start(limits: Partial<HistoryLimits> = {}, clusterVersion?: string) {
-  cluster = new SmallCluster(clusterVersion);
+function start(limits: Partial<HistoryLimits> = {}) {
+  cluster = new SmallCluster();
   const master = addMaster('m1', limits);
   cluster.lead(master);
   const agent = cluster.agent('a1', master);
@@ -108,19 +107,6 @@ test('a configured retention keeps its effect on keys and retries', () => {
   archive();
   expect(list()).toMatchObject([{ number: 1 }]);
   expect(cluster.ask('task.retry', { taskId })).toHaveProperty('taskId');
-});
-
-test('before the upgrade is finalized, keys expire but no master compacts', () => {
-  const masters = [start({}, '1.3'), addMaster('m2')];
-  const count = () => masters.map(({ history }) => history.summary().compactedTasks);
-  archive();
-  archive({ idempotencyKey: 'other' });
-  pass(8);
-  expect(cluster.get(archive()).number).toBe(3);
-  expect(count()).toEqual([0, 0]);
-  cluster.coord.write('set', { path: treePaths.root, data: '1.4' });
-  cluster.run(15_000);
-  expect(count()).toEqual([1, 1]);
 });
 
 test('new masters copy old epochs once, which are then no longer announced', () => {
