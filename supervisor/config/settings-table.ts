@@ -19,10 +19,10 @@ export interface Setting {
   /** Gets text from the command line, and text or a number from `settings.json`. */
   readonly schema: z.ZodType;
   /**
-   * Release 1.3 refuses a setting that it does not know, and would not start after a rollback. So a
-   * newer one is kept out of its `settings.json` and out of a handover (settings.ts).
+   * The previous release refuses a setting that it does not know, and would not start after a
+   * rollback. So a newer one is kept out of its `settings.json` and out of a handover (settings.ts).
    */
-  readonly since?: '1.4';
+  readonly since?: '1.4' | '1.5';
   /** The value is saved as an absolute path, because a later start has another working directory. */
   readonly isPath?: true;
   /** The value is not repeated in an error, because a wrong one may contain a password. */

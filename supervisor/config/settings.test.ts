@@ -26,12 +26,12 @@ test('options change and unset settings, and those of one start are not kept', (
   expect(() => changeSettings({}, { unset: 'agents', agents: '1' })).toThrow('not both');
 });
 
-test('settings that release 1.3 would refuse stay out of its file until the upgrade is finalized', () => {
-  const settings = { masters: 1, zookeeperLogin: 'required', znodeDataMib: 64 };
-  data.write('cluster.json', { ...createClusterRecord([1]), version: '1.3.0' });
-  writeSettingsFile(data, settings);
-  expect([data.read(SETTINGS_FILE), readSettingsFile(data)]).toEqual([{ masters: 1 }, settings]);
-  data.write('cluster.json', createClusterRecord([1]));
+test('the settings in the second file of release 1.4 apply, and move at the next change', () => {
+  data.write('cluster.json', { ...createClusterRecord([1]), version: '1.4.0' });
+  data.write(SETTINGS_FILE, { masters: 1 });
+  data.write('settings-1.4.json', { 'zookeeper-login': 'required', 'znode-data-mib': 64 });
+  const settings = readSettingsFile(data)!;
+  expect(settings).toEqual({ masters: 1, zookeeperLogin: 'required', znodeDataMib: 64 });
   writeSettingsFile(data, changeSettings(settings, { unset: 'zookeeper-login' }));
   expect(data.read(SETTINGS_FILE)).toEqual({ masters: 1, 'znode-data-mib': 64 });
   expect(readSettingsFile(data)).toEqual({ masters: 1, znodeDataMib: 64 });

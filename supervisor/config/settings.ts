@@ -4,7 +4,7 @@ import { existsSync, rmSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { z } from 'zod';
-import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
+import { isOlderMinorRelease, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import { HOSTNAME_FILE, readOwner } from '../core/default-data.ts';
@@ -13,8 +13,10 @@ import { parseUpOptions, type RawOptions, toOptionName } from './options.ts';
 import { findSetting, settingRows } from './settings-table.ts';
 
 export const SETTINGS_FILE = 'settings.json';
-/** Has the settings with `since: '1.4'` for as long as a rollback to release 1.3 is possible. */
-const NEWER_SETTINGS_FILE = 'settings-1.4.json';
+/** Has the settings that this release has added, for as long as a rollback is possible. */
+const NEWER_SETTINGS_FILE = `settings-${LATEST_CLUSTER_VERSION}.json`;
+/** Release 1.4 leaves its own such file behind, until a setting changes. */
+const PREVIOUS_SETTINGS_FILE = 'settings-1.4.json';
 
 /** Only the settings that somebody has written, validated, and with the keys of `UpOptions`. */
 export type Settings = RawOptions;
@@ -27,7 +29,11 @@ export function readSettingsFile(data: DataDirectory): Settings | undefined {
   const path = data.resolve(SETTINGS_FILE);
   if (!existsSync(path)) return undefined;
   try {
-    const files = [data.read(NEWER_SETTINGS_FILE) ?? {}, data.read(SETTINGS_FILE)];
+    const files = [
+      data.read(PREVIOUS_SETTINGS_FILE) ?? {},
+      data.read(NEWER_SETTINGS_FILE) ?? {},
+      data.read(SETTINGS_FILE),
+    ];
     const entries = files.flatMap((file) => Object.entries(settingsFile.parse(file)));
     const options = entries.map(([name, value]) => [toSettingKey(name), value]);
     return pickSettings(Object.fromEntries(options), data.path);
@@ -59,18 +65,27 @@ export function writeSettingsFile(data: DataDirectory, settings: Settings): void
     );
   const { known, newer } = splitSettings(settings);
   // A new directory has no cluster yet, and so no release to roll back to.
-  const mayRollBack = isOlderMinorRelease(data.readCluster()?.version ?? '', '1.4');
+  const mayRollBack = isOlderMinorRelease(
+    data.readCluster()?.version ?? '',
+    LATEST_CLUSTER_VERSION,
+  );
   const isSplit = mayRollBack && Object.keys(newer).length > 0;
   write(SETTINGS_FILE, isSplit ? known : settings);
   if (isSplit) write(NEWER_SETTINGS_FILE, newer);
   else rmSync(data.resolve(NEWER_SETTINGS_FILE), { force: true });
+  rmSync(data.resolve(PREVIOUS_SETTINGS_FILE), { force: true });
 }
 
-/** Separates the settings that release 1.3 knows from those that it would refuse. */
-export function splitSettings(settings: Settings): { known: Settings; newer: Settings } {
+/** Separates the settings that `release` or a later one has added from those known before it. */
+export function splitSettings(
+  settings: Settings,
+  release = LATEST_CLUSTER_VERSION,
+): { known: Settings; newer: Settings } {
   const pick = (isNewer: boolean) =>
     Object.fromEntries(
-      Object.entries(settings).filter(([key]) => (findSetting(key)?.since === '1.4') === isNewer),
+      Object.entries(settings).filter(
+        ([key]) => isOlderMinorRelease(findSetting(key)?.since ?? '1.0', release) !== isNewer,
+      ),
     );
   return { known: pick(false), newer: pick(true) };
 }

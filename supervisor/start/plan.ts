@@ -66,8 +66,8 @@ function chooseSettings(data: DataDirectory, invocation: Invocation): ChosenSett
   const { rawOptions, handover } = invocation;
   if (handover !== undefined) {
     // The file may have been edited for the next start, so a handover has the settings of the running
-    // children. It lacks those that release 1.3 would refuse, which only the file can supply.
-    const settings = { ...handover.settings, ...splitSettings(readSettings(data)).newer };
+    // children. Release 1.4 hands over none that it or a later one has added: the file supplies them.
+    const settings = { ...handover.settings, ...splitSettings(readSettings(data), '1.4').newer };
     return { saved: settings, settings, hasChanges: false };
   }
   const saved = readSettings(data);

@@ -181,7 +181,7 @@ export class HostUpgrader {
     data.write(OUTCOME_FILE, { orderId, error: 'the supervisor was stopped during its restart' });
     stopping.throwIfAborted();
     return handOver(root, buildUpArguments(data), {
-      // The successor may be release 1.3. A later one reads the other settings from the disk.
+      // The successor may be the previous release. This one reads the other settings from the disk.
       settings: splitSettings(settings).known,
       orderId,
       timeoutMs,
