@@ -263,16 +263,6 @@ describe('an agent with another protocol version', () => {
 });
 
 describe('the cluster version', () => {
-  test.each(['', '1.2'])(
-    '"%s" is refused, because only release 1.4 upgrades from it',
-    (version) => {
-      const cluster = new SmallCluster(version);
-      cluster.master('m1');
-      cluster.run(1000);
-      expect(String(cluster.crashes.splice(0))).toContain('upgrades only from 1.4');
-    },
-  );
-
   test('rises while the master leads, shuts out older agents, and never falls', () => {
     const cluster = new SmallCluster();
     const finalize = (data: string) => {

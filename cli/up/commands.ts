@@ -7,7 +7,6 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { closeInheritedDescriptors } from '#runtime/basics/inherited-descriptors.ts';
 import { EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
 import { isPackage, version } from '#runtime/process/version.ts';
-import { assertSupportedData } from '#supervisor/backup/supported-data.ts';
 import { startAtBoot, stopAtBoot, writeReadyFile } from '#supervisor/boot/at-boot.ts';
 import { enterServerScope } from '#supervisor/boot/server-scope.ts';
 import { removeShutdownUnit, startShutdownUnit } from '#supervisor/boot/shutdown-unit.ts';
@@ -133,8 +132,8 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
       `${data.path} belongs to the host ${owner}. If this host was renamed, run "mesozoo up --at-boot --data ${data.path}"`,
     );
   await resumeReplacement(data);
-  // Refuses the data of another release before its settings are read.
-  await exitOnError(() => assertSupportedData(data));
+  // Refuses the data of a later release before its settings are read.
+  await exitOnError(() => data.readCluster());
   const plan = planStart(data, {
     rawOptions,
     env: process.env,

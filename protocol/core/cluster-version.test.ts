@@ -1,10 +1,5 @@
 import { expect, test } from 'vitest';
-import {
-  assertClusterVersion,
-  assertUpgradable,
-  decodeClusterVersion,
-  isOlderMinorRelease,
-} from './cluster-version.ts';
+import { assertClusterVersion, assertPeerRelease, isOlderMinorRelease } from './cluster-version.ts';
 
 test.each([
   ['1.0.7+f6744b8a', '1.1', true],
@@ -16,9 +11,10 @@ test.each([
   expect(isOlderMinorRelease(one, other)).toBe(expected);
 });
 
-test.each(['', '1.2', '1.2.0+a7c812a9'])('data of "%s" must go through release 1.4', (data) => {
-  const found = decodeClusterVersion(Buffer.from(data));
-  expect(() => assertUpgradable(found, 'the disk')).toThrow(/release 1\.4.*upgrade finalize/);
+test.each(['1.0.0+f6744b8a', '1.3'])('a peer of release %s is refused', (found) => {
+  expect(() => assertPeerRelease(found, 'host b')).toThrow(
+    /host b runs.*stop mesozoo on all hosts/,
+  );
 });
 
 test.each(['1.99', '2.0', '2', 'garbage'])(

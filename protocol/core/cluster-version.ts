@@ -7,7 +7,7 @@ import { MesozooError } from './errors.ts';
 
 /** The cluster version that this release gives a new cluster, and a finalized one. */
 export const LATEST_CLUSTER_VERSION = '1.5';
-/** The previous minor release: this one upgrades from no other. */
+/** The previous minor release: no older one may run in a cluster. The data of all releases opens. */
 export const OLDEST_CLUSTER_VERSION = '1.4';
 
 export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
@@ -75,11 +75,11 @@ export function assertClusterVersion(found: string, source: string): void {
   );
 }
 
-/** Throws UNSUPPORTED_FORMAT if `source` has to go through the previous release first. */
-export function assertUpgradable(found: string, source: string): void {
+/** Throws UNSUPPORTED_FORMAT if `peer`, which runs the release `found`, cannot run beside this one. */
+export function assertPeerRelease(found: string, peer: string): void {
   if (!isOlderMinorRelease(found, OLDEST_CLUSTER_VERSION)) return;
   throw new MesozooError(
     'UNSUPPORTED_FORMAT',
-    `${source} has the cluster version ${found.slice(0, 20)}, but release ${LATEST_CLUSTER_VERSION} upgrades only from ${OLDEST_CLUSTER_VERSION}: start or restore the cluster with release ${OLDEST_CLUSTER_VERSION}, and run that release's "mesozoo upgrade finalize" first`,
+    `${peer} runs release ${found.slice(0, 20)}, but ${LATEST_CLUSTER_VERSION} runs only beside ${OLDEST_CLUSTER_VERSION}: stop mesozoo on all hosts, install ${LATEST_CLUSTER_VERSION} on each, and start them again`,
   );
 }

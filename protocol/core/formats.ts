@@ -1,6 +1,6 @@
 /**
  * The version of every file format and peer protocol. Increment one when the previous release would
- * misread the new form; docs/stability.md has the rules.
+ * misread the new form; formats/README.md has the rules.
  */
 import { MesozooError } from './errors.ts';
 
@@ -33,24 +33,27 @@ export const formatVersions = {
 } as const;
 export type FormatName = keyof typeof formatVersions;
 
-/** The earlier numbers that this release reads, because release 1.3 writes them or leaves them on disk. */
-export const previousFormatVersions = {
-  /** An agent that release 1.2 or older created keeps this number until it stores a cluster version. */
+/** The formats that the previous release writes with a lower number. It may run beside this one. */
+const previousFormatVersions: Partial<Record<FormatName, number>> = {};
+
+/**
+ * The stored formats that release 1.0 wrote with a lower number. Stored data opens in every later
+ * release (formats/README.md), so these never rise.
+ */
+export const oldestFormatVersions = {
   agentFiles: 1,
-  /** Without compacted records. A file keeps this number until the upgrade is finalized. */
+  coordIdentity: 2,
   history: 1,
-  /**
-   * Without a ballot, as written before the cluster version 1.2. No upgrade rewrites a log or a
-   * snapshot, so a cluster with few writes still has them.
-   */
   logEntry: 1,
+  systemZnodes: 1,
   znodeTree: 1,
 } as const satisfies Partial<Record<FormatName, number>>;
 
 /** Whether this release reads version `found` of the format. */
 export function isSupported(name: FormatName, found: unknown): boolean {
-  const previous: Partial<Record<FormatName, number>> = previousFormatVersions;
-  return found === formatVersions[name] || (found !== undefined && found === previous[name]);
+  const stored: Partial<Record<FormatName, number>> = oldestFormatVersions;
+  const oldest = stored[name] ?? previousFormatVersions[name] ?? formatVersions[name];
+  return typeof found === 'number' && found >= oldest && found <= formatVersions[name];
 }
 
 /**
@@ -64,7 +67,7 @@ export function assertFormat(name: FormatName, found: unknown, source: string): 
   const remedy =
     isNumber && found > supported
       ? 'upgrade mesozoo on this host'
-      : 'use the release that wrote it, and upgrade from there by one minor release at a time';
+      : 'stop the processes of the older release, and start them with this one';
   throw new MesozooError(
     'UNSUPPORTED_FORMAT',
     `${source} has ${isNumber ? `format ${found}` : 'an unknown format'}, but this release reads format ${supported}: ${remedy}`,
@@ -76,8 +79,10 @@ export function assertFormat(name: FormatName, found: unknown, source: string): 
  * to run beside that release. The newer release decides, because only it knows both forms.
  */
 export function listIncompatibleFormats(running: Readonly<Record<string, unknown>>): string[] {
+  const isShared = (name: FormatName) =>
+    [formatVersions[name], previousFormatVersions[name]].includes(running[name] as number);
   return Object.entries(formatVersions)
-    .filter(([name]) => name in running && !isSupported(name as FormatName, running[name]))
+    .filter(([name]) => name in running && !isShared(name as FormatName))
     .map(([name, own]) => `${name} ${own} instead of ${running[name]}`);
 }
 

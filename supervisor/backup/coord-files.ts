@@ -103,8 +103,7 @@ function apply(state: ZnodeState, { slot, value }: Accepted): void {
   else state.applyOther(slot, value.kind === 'noop' ? undefined : value.configuration);
 }
 
-/** Throws as `openData` does. */
-export function openCoord(data: DataDirectory, member: number): OpenedData {
+function openCoord(data: DataDirectory, member: number): OpenedData {
   const descriptors = new Map<string, number>();
   try {
     openFiles(getStatePath(data, member), descriptors);

@@ -6,11 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { systemAcl } from '#actors/client/system-acl.ts';
 import type { StateImage } from '#actors/coord/znodes/image.ts';
 import { toSystemDigest } from '#protocol/auth/keyring.ts';
-import {
-  assertClusterVersion,
-  assertUpgradable,
-  decodeClusterVersion,
-} from '#protocol/core/cluster-version.ts';
+import { assertClusterVersion, decodeClusterVersion } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
@@ -87,11 +83,7 @@ export async function writeQuorum(
 ): Promise<void> {
   // A tree that is imported from ZooKeeper lacks this znode. The first leading coord creates it.
   const root = image.tree.find(treePaths.root);
-  if (root !== undefined) {
-    const found = decodeClusterVersion(root.data);
-    assertClusterVersion(found, 'the znode tree');
-    assertUpgradable(found, 'the znode tree');
-  }
+  if (root !== undefined) assertClusterVersion(decodeClusterVersion(root.data), 'the znode tree');
   const record = {
     ...createClusterRecord(coords),
     version: clusterVersion,

@@ -6,7 +6,6 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, watch, watchFile } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
-import { assertUpgradable } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatVersions } from '#protocol/core/formats.ts';
 import { isOlderRelease, version } from '#runtime/process/version.ts';
@@ -321,7 +320,6 @@ export class DataDirectory {
         'UNSUPPORTED_FORMAT',
         `${this.path} has the cluster version ${record.data.version}, but this is mesozoo ${version}: run that version or a later one`,
       );
-    assertUpgradable(record.data.version, this.path);
     return record.data;
   }
 

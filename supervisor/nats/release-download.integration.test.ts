@@ -88,7 +88,14 @@ test.each<[string, string, Respond]>([
 /** Copies the script into a clone of its own, on a host that has nats-server 2.9. */
 function createClone() {
   const root = join(import.meta.dirname, '../..');
-  for (const path of ['supervisor', 'runtime', 'protocol', 'package.json', 'package-lock.json'])
+  for (const path of [
+    'formats',
+    'supervisor',
+    'runtime',
+    'protocol',
+    'package.json',
+    'package-lock.json',
+  ])
     cpSync(join(root, path), join(directory, path), { recursive: true });
   writeProgram(join(directory, 'bin/nats-server'), 'echo nats-server: v2.9.10');
   const env = { ...process.env, PATH: `${directory}/bin:${process.env.PATH}` };

@@ -143,7 +143,7 @@ test('the next minor release must wait until this one is finalized', async () =>
 test('a cluster that the previous release has not finalized is refused before anything is staged', async () => {
   const upgrader = createCluster({ state: 'idle' }).connect();
   upgrader.store.readClusterVersion = async () => '1.2';
-  await expect(upgradeCluster(upgrader, 'unread.tgz')).rejects.toThrow('finalize" first');
+  await expect(upgradeCluster(upgrader, 'unread.tgz')).rejects.toThrow('stop mesozoo on all hosts');
 });
 
 test('the latest cluster version is that of this release', () => {

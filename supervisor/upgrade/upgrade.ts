@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import { transition } from 'xstate';
 import { type UpgradeEvent, upgradeMachine } from '#machines/supervisor/upgrade.ts';
 import {
-  assertUpgradable,
+  assertPeerRelease,
   isOlderMinorRelease,
   LATEST_CLUSTER_VERSION,
 } from '#protocol/core/cluster-version.ts';
@@ -32,7 +32,7 @@ export async function upgradeCluster(
   isDryRun = false,
 ): Promise<string> {
   assertHasHosts(upgrader);
-  assertUpgradable(await upgrader.store.readClusterVersion(), 'the cluster');
+  assertPeerRelease(await upgrader.store.readClusterVersion(), 'the cluster');
   const content = await readPackage(path);
   const digest = hash('sha256', content);
   const version = await stageRelease(upgrader.data, digest, async () => content);

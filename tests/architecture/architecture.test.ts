@@ -22,6 +22,7 @@ import type { SourceFile } from './source.ts';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const directories = [
   'actors',
+  'formats',
   'machines',
   'protocol',
   'runtime',
@@ -80,6 +81,10 @@ describe('the rules reject', () => {
       'machines import only xstate',
     ],
     ['protocol/x.ts', "import { readFileSync } from 'node:fs';", 'protocol imports only'],
+    ['formats/x.ts', "import { readFileSync } from 'node:fs';", 'formats import only'],
+    ['formats/x.ts', 'const now = Date.now();', 'uses Date'],
+    ['actors/master/x.ts', "import type { A } from '#formats/coord.ts';", 'opens a store'],
+    ['actors/coord/log/identity.ts', "import '#formats/services.ts';", 'opens a store'],
     ['actors/master/x.ts', "import { a } from '../../runtime/nats.ts';", 'actors import only'],
     ['actors/master/x.ts', "import {\n  a,\n} from 'nats';", 'actors import only'],
     ['actors/master/x.ts', "const a = await import('node:net');", 'actors import only'],

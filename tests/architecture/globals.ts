@@ -39,7 +39,7 @@ const bannedGlobals: readonly (readonly [name: string, pattern: RegExp])[] = [
 
 export const checkGlobals: Rule = (file) => {
   if (
-    !['machines', 'protocol', 'actors'].includes(topLevel(file.path)!) ||
+    !['machines', 'protocol', 'formats', 'actors'].includes(topLevel(file.path)!) ||
     isTestOrTool(file.path) ||
     isMain(file.path) ||
     isAsyncApi(file.path)

@@ -22,6 +22,12 @@ const SERVICE_LAYERS = [
 const getServiceLayer = (path: string) =>
   SERVICE_LAYERS.indexOf(topLevel(path.slice(SERVICES.length))!);
 
+/** For each file of steps, the files that open its store. No other code may know an old format. */
+const STORE_OPENERS: Readonly<Record<string, readonly string[]>> = {
+  'formats/coord.ts': ['actors/coord/log/identity.ts'],
+  'formats/services.ts': ['actors/framework/services/store/service-store.ts'],
+};
+
 const importRules: readonly {
   readonly message: string;
   readonly allows: (from: string, to: string) => boolean;
@@ -38,12 +44,25 @@ const importRules: readonly {
       ['zod', 'msgpackr', 'protobufjs/light.js', 're2js', 'ipaddr.js'].includes(to),
   },
   {
+    message: 'formats import only formats, protocol and zod',
+    allows: (from, to) => topLevel(from) !== 'formats' || /^(formats\/|protocol\/|zod$)/.test(to),
+  },
+  {
+    message: 'only the code that opens a store imports its steps: see STORE_OPENERS',
+    allows: (from, to) =>
+      !to.startsWith('formats/') ||
+      topLevel(from) === 'formats' ||
+      STORE_OPENERS[to]?.includes(from) === true,
+  },
+  {
     message:
-      'actors import only actors, machines, protocol, xstate, zod, croner, denque, heap-js, node:crypto and node:zlib',
+      'actors import only actors, formats, machines, protocol, xstate, zod, croner, denque, heap-js, node:crypto and node:zlib',
     allows: (from, to) =>
       topLevel(from) !== 'actors' ||
       isMain(from) ||
-      ['actors/', 'machines/', 'protocol/'].some((directory) => to.startsWith(directory)) ||
+      ['actors/', 'formats/', 'machines/', 'protocol/'].some((directory) =>
+        to.startsWith(directory),
+      ) ||
       ['xstate', 'zod', 'croner', 'denque', 'heap-js', 'node:crypto', 'node:zlib'].includes(to),
   },
   {

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 /** Release 1.3.0 has 182,517 lines by this count. */
 const CODE_LINES_MAX = 197_084;
 const PRODUCT_FILES =
-  '{actors,cli,machines,protocol,runtime,supervisor,web}/**/*.{ts,js,cjs,mjs,pl,py,sh,css}';
+  '{actors,cli,formats,machines,protocol,runtime,supervisor,web}/**/*.{ts,js,cjs,mjs,pl,py,sh,css}';
 
 const root = resolve(import.meta.dirname, '../..');
 

@@ -78,7 +78,7 @@ describe('a bootstrap file on an empty disk', () => {
 });
 
 describe('the disk of an earlier release', () => {
-  function createDisk(clusterVersion: string | undefined, bytes: Uint8Array): FakeStorage {
+  function createDisk(fields: object, bytes: Uint8Array): FakeStorage {
     const storage = new FakeStorage();
     const { log } = openLog(storage);
     log.append(
@@ -87,22 +87,23 @@ describe('the disk of an earlier release', () => {
     );
     log.flush();
     storage.settle();
-    saveIdentity(storage, { ...log.identity, clusterVersion }, () => undefined);
+    saveIdentity(storage, { ...log.identity, ...fields }, () => undefined);
     storage.settle();
     return storage;
   }
   const withoutBallot = Uint8Array.of(1, 0, 0);
 
-  it.each([undefined, '1.2'])('is refused unchanged with the cluster version %s', (version) => {
-    const storage = createDisk(version, withoutBallot);
-    const readFiles = () => names(storage).map((name) => Buffer.from(storage.read(name)));
-    const before = readFiles();
-    expect(() => openLog(storage)).toThrow('upgrades only from 1.4');
-    storage.settle();
-    expect(readFiles()).toEqual(before);
-  });
-
-  it('is read, with its old entries, if release 1.4 has finalized it', () => {
-    expect(openLog(createDisk('1.4', withoutBallot)).recovered.accepted).toHaveLength(1);
-  });
+  it.each([
+    [2, undefined, '1.0'],
+    [3, '1.2', '1.2'],
+  ])(
+    'opens in format %s with the cluster version %s, and its old entries',
+    (format, found, version) => {
+      const { log, recovered } = openLog(
+        createDisk({ format, clusterVersion: found }, withoutBallot),
+      );
+      expect(log.identity).toMatchObject({ format: 3, clusterVersion: version });
+      expect(recovered.accepted).toHaveLength(1);
+    },
+  );
 });

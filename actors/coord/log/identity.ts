@@ -7,6 +7,7 @@
  */
 
 import { crc32 } from 'node:zlib';
+import { upgradeIdentity } from '#formats/coord.ts';
 import {
   anyText,
   check,
@@ -43,8 +44,8 @@ export interface Identity {
    */
   readonly configuration: Configuration;
   readonly log: LogExtent;
-  /** Keeps older releases off this disk. Only a disk that is too old to be upgraded lacks it. */
-  readonly clusterVersion?: string | undefined;
+  /** Keeps older releases off this disk. */
+  readonly clusterVersion: string;
 }
 
 export interface LogExtent {
@@ -74,7 +75,7 @@ const isIdentity = check<Identity>(
     disk: anyText,
     mayVote: flag,
     configuration: isConfiguration,
-    clusterVersion: optional(anyText),
+    clusterVersion: anyText,
     log: record({
       first: integer(),
       last: integer(),
@@ -191,12 +192,12 @@ export function saveIdentity(
 export function decodeIdentity(content: Uint8Array): Identity {
   const [text = '', checksum] = Buffer.from(content).toString('utf8').split('\n');
   const damaged = () => new MesozooError('LOG_DAMAGED', `the file "${IDENTITY_FILE}" is damaged`);
-  const identity = parseJson(text);
-  if (checksum !== checksumLine(text) || !hasFormat(identity)) throw damaged();
-  assertFormat('coordIdentity', identity.format, "the coord's data directory");
+  const stored = parseJson(text);
+  if (checksum !== checksumLine(text) || !hasFormat(stored)) throw damaged();
+  assertFormat('coordIdentity', stored.format, "the coord's data directory");
+  const identity = upgradeIdentity(stored);
   if (!isIdentity(identity)) throw damaged();
-  if (identity.clusterVersion !== undefined)
-    assertClusterVersion(identity.clusterVersion, "the coord's data directory");
+  assertClusterVersion(identity.clusterVersion, "the coord's data directory");
   return identity;
 }
 

@@ -8,9 +8,8 @@
  * log consists of segment files, and a segment is sealed when writing moves on to the next.
  */
 
-import { isOlderMinorRelease, OLDEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
-import { formatVersions } from '#protocol/core/formats.ts';
 import type { Ballot, Slot } from '#protocol/core/ids.ts';
 import type { Storage, StorageFailure } from '../../ports/actor.ts';
 import type { LogRecord, Value } from '../paxos/model/contract.ts';
@@ -135,10 +134,8 @@ export class CoordLog {
 
   /** Stores a finalized cluster version, unless the disk has it or a later one. */
   raiseClusterVersion(clusterVersion: string): void {
-    const { clusterVersion: stored = OLDEST_CLUSTER_VERSION } = this.currentIdentity;
-    if (!isOlderMinorRelease(stored, clusterVersion)) return;
-    const format = formatVersions.coordIdentity;
-    this.replaceIdentity({ ...this.currentIdentity, format, clusterVersion });
+    if (isOlderMinorRelease(this.currentIdentity.clusterVersion, clusterVersion))
+      this.replaceIdentity({ ...this.currentIdentity, clusterVersion });
   }
 
   /**

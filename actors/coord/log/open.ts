@@ -7,20 +7,13 @@
  * readmitted it.
  */
 
-import {
-  assertUpgradable,
-  decodeClusterVersion,
-  isOlderMinorRelease,
-} from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type Ballot, type MemberId, NO_BALLOT, NO_SLOT, type Slot } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
-import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Logger, Random, Storage } from '../../ports/actor.ts';
 import type { Recovered } from '../paxos/model/contract.ts';
 import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
 import { runAtOnce } from '../znodes/model/steps.ts';
-import { toImage } from '../znodes/state-machine.ts';
 import {
   BOOTSTRAP_FILE,
   type Bootstrap,
@@ -72,7 +65,6 @@ export function openData(options: OpenOptions): OpenedData {
   const { storage, log } = options;
   const { identity: found, isNew, hasBootstrapFile, lost: identityLost } = findIdentity(options);
   const snapshot = restoreNewest(options, found.configuration);
-  assertUpgradable(findClusterVersion(found, snapshot.state), "the coord's data directory");
   removePartialSnapshot(storage);
   const content = readLog(storage, found.log);
   const contiguousEnd = contiguousUpTo(snapshot.slot, content);
@@ -126,19 +118,6 @@ export function openData(options: OpenOptions): OpenedData {
     index: new Map(accepted.map(({ slot, location }) => [slot, location])),
     snapshotBytes: snapshot.bytes,
   };
-}
-
-/**
- * Returns the later of the identity's and the snapshot's cluster version. A restore or recovery
- * gives each disk the oldest version that its release supports, and only a running coord raises it.
- * By the identity alone, a finalized cluster that the previous release has restored and not yet
- * started would be refused.
- */
-function findClusterVersion(identity: Identity, snapshot: ZnodeState): string {
-  const inSnapshot = decodeClusterVersion(toImage(snapshot).tree.find(treePaths.root)?.data);
-  // Only a disk that is too old to be upgraded has no version in its identity.
-  const { clusterVersion = inSnapshot } = identity;
-  return isOlderMinorRelease(clusterVersion, inSnapshot) ? inSnapshot : clusterVersion;
 }
 
 interface FoundIdentity {

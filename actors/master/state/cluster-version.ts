@@ -1,7 +1,6 @@
 /** The leader's view of the cluster version, which `mesozoo upgrade finalize` writes to the tree. */
 import {
   assertClusterVersion,
-  assertUpgradable,
   decodeClusterVersion,
   isOlderMinorRelease,
   OLDEST_CLUSTER_VERSION,
@@ -21,10 +20,7 @@ export class ClusterVersionStore {
   }
 
   recover(reader: TreeReader): void {
-    reader.get(treePaths.root, (data) => {
-      assertUpgradable(decodeClusterVersion(data), SOURCE);
-      this.update(data);
-    });
+    reader.get(treePaths.root, (data) => this.update(data));
   }
 
   /** Calls `onRaised` after each finalization. */

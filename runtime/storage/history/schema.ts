@@ -6,7 +6,7 @@
  */
 import type { TableName } from '#actors/framework/tasks/history/record-rules.ts';
 import { RECORD_OVERHEAD_BYTES } from '#actors/ports/history-store.ts';
-import { previousFormatVersions } from '#protocol/core/formats.ts';
+import { oldestFormatVersions } from '#protocol/core/formats.ts';
 import { BLOCK_SLOTS, hasRecordsSql } from './blocks.ts';
 
 export const KEY = ['id', 'epoch', 'serial', 'state', 'digest', 'keyUntilMs'] as const;
@@ -58,7 +58,7 @@ export const SCHEMA = `
     BEGIN UPDATE totals SET tasks = tasks + 1, bytes = bytes + ${rowBytesSql('new')}; END;
   CREATE TRIGGER removed AFTER DELETE ON tasks
     BEGIN UPDATE totals SET tasks = tasks - 1, bytes = bytes - ${rowBytesSql('old')}; END;
-  PRAGMA user_version = ${previousFormatVersions.history};
+  PRAGMA user_version = ${oldestFormatVersions.history};
   COMMIT;`;
 
 /** Release 1.3 ignores these tables. Without the type INTEGER, each number would take eight bytes. */

@@ -9,6 +9,7 @@ import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { TreeReader } from '#actors/client/tree-reader.ts';
 import type { PersistedChart } from '#actors/core/shared-chart.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
+import { upgradeVersion, VERSION_FORMAT } from '#formats/services.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
@@ -36,12 +37,10 @@ import {
 import { ConfigStore } from './config-store.ts';
 import { EndStore } from './end-store.ts';
 import { inspectServices } from './inspection.ts';
-import { fromNumericVersion, type NumericVersion } from './numeric-versions.ts';
 import { RecordDirectory } from './record-directory.ts';
 import { configRecord, instanceRecord, serviceRecord, versionRecord } from './record-schemas.ts';
 import type { DeferredPut } from './write-order.ts';
 
-const VERSION_FORMAT = 2;
 const TASK_END_EVENTS: readonly InstanceEvent[] = ['TASK_ENDED', 'CRASHED', 'COMPLETED', 'FAILED'];
 
 export class ServiceStore {
@@ -394,9 +393,8 @@ function getRecordName({ settings, number }: Version): string {
   return `${settings.name}-${number}`;
 }
 
-function fromStoredVersion({ format, ...stored }: NumericVersion & { format?: number }): Version {
-  // Releases 1.0 and 1.1 wrote records without `format`, and no upgrade rewrites them.
-  const version = format === VERSION_FORMAT ? stored : fromNumericVersion(stored);
+function fromStoredVersion(stored: Version): Version {
+  const version = upgradeVersion(stored) as Version;
   // Each release hashes in its own way.
   return { ...version, taskHash: hashTask(version) };
 }

@@ -1,16 +1,17 @@
-/**
- * Reads a version's record without `format`, which has a number in place of each `auto`. Releases
- * 1.0 and 1.1 wrote such records, and no upgrade rewrites them.
- */
+/** The steps for the records of services. */
 
 import { AUTO } from '#protocol/core/auto.ts';
-import { resolveAuto } from '#protocol/services/auto-values.ts';
+import { resolveAuto, type WrittenService } from '#protocol/services/auto-values.ts';
 import type { ServiceSettings } from '#protocol/services/service-spec.ts';
 import { SERVICE_GRACE_SECONDS } from '#protocol/services/stop-policy.ts';
-import type { Version } from '../model/records.ts';
 
-/** Its health check is in the request. */
-export interface NumericVersion extends Version {
+export const VERSION_FORMAT = 2;
+
+/**
+ * A version of release 1.0 or 1.1. It has no `format`, a number in place of each `auto`, and its
+ * health check in the request.
+ */
+interface NumericVersion extends WrittenService {
   readonly settings: ServiceSettings & {
     /** The fields that the file sets to their placeholder. */
     readonly explicit?: readonly string[];
@@ -25,7 +26,11 @@ export interface NumericVersion extends Version {
   readonly writtenDelays?: readonly string[];
 }
 
-export function fromNumericVersion(record: NumericVersion): Version {
+export function upgradeVersion({ format, ...stored }: WrittenService & { format?: number }) {
+  return format === VERSION_FORMAT ? stored : fromNumericVersion(stored);
+}
+
+function fromNumericVersion(record: NumericVersion): WrittenService {
   const { mayStopFirst, hasDefaultSurge, writtenDelays = [], ...rest } = record;
   const { explicit = [], killGraceSeconds, ...settings } = record.settings;
   const { healthCheck, ...request } = record.request;
