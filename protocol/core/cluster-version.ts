@@ -1,6 +1,6 @@
 /**
  * The cluster version, and the features that depend on it (decision 78). It is a minor release such
- * as `1.3`: no older release runs in the cluster any more, so that release's formats may be written.
+ * as `1.4`: no older release runs in the cluster any more, so that release's formats may be written.
  * It is the data of the znode `/mesozoo`, and only `mesozoo upgrade finalize` raises it.
  */
 import { MesozooError } from './errors.ts';
@@ -21,17 +21,10 @@ interface Gate {
 
 /**
  * What the previous release would misread, so that it must not be written before the upgrade is
- * finalized. A row is deleted when support for that release ends.
+ * finalized, as rows like `name: { since: '1.5', name: 'a named secret' }`. A row is deleted when
+ * no peer of that release is supported any more.
  */
-const features = {
-  compactedHistory: { since: '1.4', name: 'compaction of the history' },
-  ingress: { since: '1.4', name: 'HTTPS for domains' },
-  leaveCancellation: { since: '1.4', name: 'cancelling a leave' },
-  namedSecrets: { since: '1.4', name: 'a named secret' },
-  userExpiry: { since: '1.4', name: "the expiry of removed users' records" },
-  volumeMoves: { since: '1.4', name: 'moving a volume' },
-  serviceSchedules: { since: '1.4', name: "an application's schedule" },
-} as const satisfies Record<string, Gate>;
+const features = {} as const satisfies Record<string, Gate>;
 export type Feature = keyof typeof features;
 
 export function isFeatureEnabled(feature: Feature, clusterVersion: string): boolean {

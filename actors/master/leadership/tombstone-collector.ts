@@ -1,6 +1,5 @@
 /** Expires the records of removed users and gone agents, a week after anything last named them. */
 
-import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { BundledFramework } from '../../client/system/bundled-framework.ts';
 import type { Kernel } from '../kernel/kernel.ts';
@@ -23,12 +22,11 @@ export class TombstoneCollector {
   }
 
   tick(): void {
-    const { clock, users, maintenance, clusterVersion } = this.kernel;
+    const { clock, users, maintenance } = this.kernel;
     if (clock.uptimeMs() < this.sweepAtUptimeMs) return;
     this.sweepAtUptimeMs = clock.uptimeMs() + SWEEP_INTERVAL_MS;
     this.sweep(maintenance, this.listNamedAgents(), limits.agentsInMaintenance);
-    if (isFeatureEnabled('userExpiry', clusterVersion.current))
-      this.sweep(users, this.listNamedUsers(), limits.users);
+    this.sweep(users, this.listNamedUsers(), limits.users);
   }
 
   /** Beyond `countMax` records, the oldest unused ones expire early. */

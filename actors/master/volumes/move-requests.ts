@@ -4,7 +4,6 @@ import type { z } from 'zod';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
 import type { VolumeView, volumeRequests } from '#protocol/cluster/volume-api.ts';
-import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
@@ -14,13 +13,11 @@ import type { OfferManager } from '../offers/offer-manager.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { Volume } from '../scheduling/ledger/reservations.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
-import type { ClusterVersionStore } from '../state/cluster-version.ts';
 import type { MoveStore } from './move-store.ts';
 import type { VolumeController } from './volume-controller.ts';
 import type { VolumeManager } from './volume-manager.ts';
 
 export interface MoveRequestDeps {
-  readonly clusterVersion: ClusterVersionStore;
   readonly users: Pick<UserStore, 'getHolder'>;
   readonly ledger: Ledger;
   readonly agents: AgentRegistry;
@@ -34,14 +31,14 @@ type Request<Name extends keyof typeof volumeRequests> = z.output<(typeof volume
 
 /**
  * Changes nothing if the volume is on the agent, or on its way there. Throws NO_VOLUME, NOT_ALLOWED,
- * NOT_FINALIZED, BAD_REQUEST, VOLUME_IN_USE, NO_AGENT or NO_SPACE_FOR_VOLUME.
+ * BAD_REQUEST, VOLUME_IN_USE, NO_AGENT or NO_SPACE_FOR_VOLUME.
  */
 export function startMove(
   deps: MoveRequestDeps,
   { name, agentId }: Request<'move'>,
   caller: Caller,
 ): VolumeView {
-  const { clusterVersion, ledger, offers, volumes, moves, volumeController } = deps;
+  const { ledger, offers, volumes, moves, volumeController } = deps;
   const toAgentId = agentId as AgentId;
   const volume = volumeController.resolveManaged(name, caller, true);
   if (volume.role !== DEFAULT_ROLE)
@@ -49,8 +46,6 @@ export function startMove(
       'BAD_REQUEST',
       `the volume "${name}" belongs to a framework, which places its data itself`,
     );
-  if (!isFeatureEnabled('volumeMoves', clusterVersion.current))
-    throw refuseFeature('volumeMoves', clusterVersion.current);
   requireNotLost(deps, volume);
   const destination = moves.get(volume.move?.id) ? volume.move!.toAgentId : volume.agentId;
   if (destination === toAgentId) return volumeController.toView(volume);

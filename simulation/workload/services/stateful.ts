@@ -163,7 +163,7 @@ export class StatefulWorkload implements Workload {
     if (actor === undefined) return;
     const request = { name: this.pickVolume(), agentId: actor.agentId };
     // The target may be gone, so a repetition would never end.
-    const refusals = [...REFUSALS, 'NO_AGENT', 'NOT_FINALIZED'] as const;
+    const refusals = [...REFUSALS, 'NO_AGENT'] as const;
     this.queue.push({ endpoint: 'volume.move', request, refusals });
   }
 

@@ -6,7 +6,6 @@ import {
   SharedLimit,
   toHolder,
 } from '#actors/shared/auth/shared-limit.ts';
-import { OLDEST_CLUSTER_VERSION, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { listDomains } from '#protocol/services/ports.ts';
@@ -22,7 +21,7 @@ const domainLimit = new SharedLimit({
   remedy: 'remove one from a service first',
 });
 
-/** Throws DOMAIN_IN_USE, TOO_MANY_REQUESTS or NOT_FINALIZED unless these services may have their domains. */
+/** Throws DOMAIN_IN_USE or TOO_MANY_REQUESTS unless these services may have their domains. */
 export function checkDomains(
   deps: Deps,
   owner: string,
@@ -32,8 +31,6 @@ export function checkDomains(
     listDomains(one).map((entry) => ({ ...entry, name: one.name })),
   );
   if (wanted.length === 0) return;
-  if (!deps.isEnabled('ingress'))
-    throw refuseFeature('ingress', OLDEST_CLUSTER_VERSION, wanted[0]!.field);
   const routes = mapDomains(deps.store);
   const added = new Map<string, string>();
   for (const { domain, field, name } of wanted) {

@@ -9,7 +9,6 @@ import type {
   EndpointsIn,
   RequestContext,
 } from '#actors/shared/scheduler/handlers.ts';
-import { OLDEST_CLUSTER_VERSION, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MasterRequest } from '#protocol/nats/endpoints.ts';
 import type { SecretChangeReply, SecretView } from '#protocol/services/secret-api.ts';
@@ -78,11 +77,10 @@ function recordChange(
   return toReply(deps, added, true);
 }
 
-/** Returns the owner. Throws NOT_FINALIZED, NOT_ALLOWED, BAD_REQUEST or PAYLOAD_TOO_LARGE. */
+/** Returns the owner. Throws NOT_ALLOWED, BAD_REQUEST or PAYLOAD_TOO_LARGE. */
 function admitChange(deps: HandlerDeps, change: Change, caller: Caller): string {
   const { name, value } = change;
   const { store, serviceHost } = deps;
-  if (!deps.isEnabled('namedSecrets')) throw refuseFeature('namedSecrets', OLDEST_CLUSTER_VERSION);
   if (!serviceHost.maySubmit(caller.name)) requirePermission(caller, 'submit');
   const [current] = store.config.listVersions(toSecretKey(name));
   if (current !== undefined) requireOwner(current, caller, 'choose another name, or ask');

@@ -2,7 +2,6 @@
 
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { parseChecked, record } from '#protocol/core/checks.ts';
-import { OLDEST_CLUSTER_VERSION, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { LISTED_HOST } from '#protocol/resources/constraints.ts';
 import {
@@ -40,9 +39,8 @@ export function getIngressSettings(ingress: Service | undefined): IngressSetting
   return ingressSettings.safeParse(parseChecked(text ?? '', record({}))).data ?? {};
 }
 
-/** Throws NO_HOST, BAD_REQUEST or NOT_FINALIZED. */
+/** Throws NO_HOST or BAD_REQUEST. */
 export function buildIngressSpec(deps: Deps, change: IngressChange): ServiceSpec {
-  if (!deps.isEnabled('ingress')) throw refuseFeature('ingress', OLDEST_CLUSTER_VERSION);
   const ingress = findIngress(deps.store);
   if (ingress === undefined && deps.store.services.has(INGRESS_SERVICE))
     throw new MesozooError(

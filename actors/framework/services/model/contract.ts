@@ -96,7 +96,7 @@ export interface DeclaredSchedules {
   /**
    * Checks that `declared` can replace the schedules of the services in `scope`. Nothing changes
    * until `commit`, which cannot fail, and must be called in the same turn. Throws BAD_REQUEST,
-   * NOT_ALLOWED, NOT_FINALIZED, PAYLOAD_TOO_LARGE, SCHEDULE_EXISTS or TOO_MANY_SCHEDULES.
+   * NOT_ALLOWED, PAYLOAD_TOO_LARGE, SCHEDULE_EXISTS or TOO_MANY_SCHEDULES.
    */
   prepare(
     scope: ScheduleScope,

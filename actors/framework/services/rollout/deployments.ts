@@ -278,14 +278,9 @@ export class DeploymentController {
     const next = getVersion(service, version);
     const stable = getVersion(service, service.stableVersion ?? version);
     // A restart or a changed secret creates a version with the same code. If the one before it became
-    // `previousVersion`, a rollback would return to that code. So we keep the older one. Release 1.3
-    // does not know `replacedVersion`, and would take `previousVersion` for it.
+    // `previousVersion`, a rollback would return to that code. So we keep the older one.
     const { previousVersion, stableVersion } = service;
-    const keepsPrevious =
-      previousVersion !== undefined &&
-      (this.deps.isEnabled('namedSecrets')
-        ? isSameCode(stable, next)
-        : isSameDefinition({ ...stable, restartedBy: next.restartedBy }, next));
+    const keepsPrevious = previousVersion !== undefined && isSameCode(stable, next);
     const replacedVersion = keepsPrevious ? stableVersion : undefined;
     service.probation =
       stableVersion !== undefined && isNewVersion(service)

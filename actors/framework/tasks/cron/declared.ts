@@ -7,7 +7,6 @@
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { parseQualifiedName, qualifyName } from '#protocol/auth/owned-names.ts';
-import { OLDEST_CLUSTER_VERSION, refuseFeature } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ScheduleChange } from '#protocol/services/service-views.ts';
 import type { ServiceSchedule, ServiceSchedules } from '#protocol/services/spec/commands.ts';
@@ -77,9 +76,6 @@ export class ApplicationSchedules implements DeclaredSchedules {
 
   private build(scope: ScheduleScope, name: string, fields: ServiceSchedule, caller: Caller) {
     const { deps, scheduler } = this;
-    // Release 1.3 would run the command without the service's image, files and variables.
-    if (!deps.isEnabled('serviceSchedules'))
-      throw refuseFeature('serviceSchedules', OLDEST_CLUSTER_VERSION);
     const { cron, command, argv, timeoutSeconds, ...rest } = fields;
     const { owner, queue } = scope.get(fields.service)!;
     const storedName = qualifyName(name, owner);

@@ -109,9 +109,9 @@ export class Archiver {
   private confirmUse(): void {
     this.confirmAtMs = this.nowMs + CONFIRM_INTERVAL_MS;
     const { replica, bundled, reportUse } = this.deps;
-    const compacts = bundled.isEnabled('compactedHistory');
     const position = { epoch: bundled.epoch, serial: this.serial };
-    if (bundled.mayLead()) replica.confirmUse({ ...reportUse(), compacts, ...position });
+    // A replica of release 1.4 compacts only if the leader says so.
+    if (bundled.mayLead()) replica.confirmUse({ ...reportUse(), compacts: true, ...position });
   }
 
   private startBatch(): void {

@@ -3,7 +3,6 @@
 import type { BundledFramework } from '#actors/client/system/bundled-framework.ts';
 import type { EndpointHandlers } from '#actors/shared/scheduler/handlers.ts';
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
-import { isFeatureEnabled, refuseFeature } from '#protocol/core/cluster-version.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
 import { listTaskStats } from '../../relay/stats.ts';
 import type { SupervisorRelay } from '../../relay/supervisors.ts';
@@ -60,15 +59,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     },
     'host.invite': supervisors.createHandler('invite'),
     'host.list': supervisors.createListHandler(),
-    'host.leave': {
-      handle: (request, context) => {
-        // A supervisor of release 1.3 would take the request for a leave, and goes on with any.
-        const { current } = kernel.clusterVersion;
-        if (request.cancel && !isFeatureEnabled('leaveCancellation', current))
-          throw refuseFeature('leaveCancellation', current);
-        supervisors.createHandler('leave').handle(request, context);
-      },
-    },
+    'host.leave': supervisors.createHandler('leave'),
     'host.trust': supervisors.createHandler('trust'),
     'host.rotate': supervisors.createHandler('rotate'),
   };
