@@ -59,7 +59,7 @@ try {
     run('node', '--input-type=module', '--eval', CLIENT_PROGRAM);
     const tasks: { state: string }[] = JSON.parse(mesozoo('ps', '--all', '--json'));
     assert.deepEqual(new Set(tasks.map(({ state }) => state)), new Set(['TASK_FINISHED']));
-    mesozoo('backup', 'save', 'backup', '--data', 'data');
+    mesozoo('backup', 'save', 'backup', '--secrets-kept-elsewhere', '--data', 'data');
     mesozoo('backup', 'verify', 'backup');
   } finally {
     mesozoo('down', '--data', 'data');

@@ -37,7 +37,8 @@ export const problemCodes = {
   SCHEDULE_OVERDUE: 'A schedule has not succeeded for longer than its timetable explains.',
   TABLE_FILLING: "A limited table, or a user's share of it, is at least 80 % full.",
 
-  BACKUP_FAILING: 'A scheduled backup has failed twice in a row.',
+  BACKUP_FAILING:
+    'A scheduled backup has failed twice in a row, or lacks secrets that a restore needs.',
   BACKUP_OVERDUE: 'No backup has succeeded for longer than its timetable explains.',
   DISK_FILLING: "A host's disk is nearly full.",
   CLOCK_SKEW: "A host's clock differs from the others.",

@@ -8,6 +8,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  symlinkSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
@@ -33,7 +34,7 @@ import { readNewestState } from './coord-files.ts';
 import { writeQuorum } from './new-quorum.ts';
 import { recoverQuorum } from './recover.ts';
 import { chooseSecrets, readBackupSecrets, restoreBackup } from './restore.ts';
-import { saveBackup } from './save.ts';
+import { type SaveOptions, saveBackup } from './save.ts';
 import { SCHEDULE_FILE, saveIfDue } from './schedule.ts';
 
 let root: string;
@@ -46,11 +47,13 @@ function createDirectory(name: string): DataDirectory {
   return new DataDirectory(at(name));
 }
 
-async function save(passphrase?: string): Promise<string> {
+async function save(
+  options: Partial<SaveOptions> = { secretsKeptElsewhere: true },
+): Promise<string> {
   const warnings: string[] = [];
   await saveBackup(data, at('file'), {
+    ...options,
     stale: true,
-    passphrase,
     warn: (text) => warnings.push(text),
   });
   return warnings.join();
@@ -83,8 +86,20 @@ test('every changed byte and every truncation of a backup is refused', async () 
     }
 });
 
+test('a backup that would lack secrets after the loss of the disk is refused', async () => {
+  const [inside, outside] = [data.resolve('pass'), at('pass')];
+  for (const path of [inside, outside]) writeFileSync(path, 'the right passphrase');
+  symlinkSync(inside, at('link'));
+  await expect(save({})).rejects.toThrow(/--passphrase-file.*--secrets-kept-elsewhere/);
+  await expect(save({ passphraseFile: at('link') })).rejects.toThrow('passphrase would be lost');
+  await expect(save({ passphraseFile: outside })).rejects.toThrow('also has a master');
+  expect(readdirSync(root).sort()).toEqual(['data', 'link', 'pass']);
+});
+
 test('only the passphrase opens the secrets', async () => {
-  await save('the right passphrase');
+  mkdirSync(data.resolve('master-1/secrets'), { recursive: true });
+  writeFileSync(at('pass'), 'the right passphrase');
+  await save({ passphraseFile: at('pass') });
   expect(readFileSync(at('file'), 'latin1')).not.toContain(data.loadSecrets().system);
   const open = (passphrase: string) => {
     writeFileSync(at('pass'), passphrase);
@@ -95,7 +110,7 @@ test('only the passphrase opens the secrets', async () => {
 });
 
 test('a restore needs the secrets of that cluster, and an empty directory', async () => {
-  expect(await save()).toContain('cannot be restored without them');
+  await save();
   await expect(save()).rejects.toThrow('exists already');
   const [backup, other] = [readBackup(at('file')), createDirectory('other')];
   other.loadSecrets();

@@ -24,7 +24,8 @@ import { ComposeVolumes, inheritOwner } from './compose-volumes.ts';
 import { type CoordState, readNewestState } from './coord-files.ts';
 import { explainFileError, withFileErrors } from './file-errors.ts';
 import { assertSecretsMatch } from './new-quorum.ts';
-import { encryptSecrets } from './passphrase.ts';
+import { encryptSecrets, readPassphrase } from './passphrase.ts';
+import { assertRestorable } from './restorability.ts';
 import { hasMasterData, readTaskSecrets } from './task-secrets.ts';
 
 const READ_ATTEMPTS_MAX = 20;
@@ -32,7 +33,9 @@ const READ_RETRY_MS = 500;
 
 export interface SaveOptions {
   /** Without it, the secrets are left out. */
-  readonly passphrase?: string | undefined;
+  readonly passphraseFile?: string | undefined;
+  /** The operator has a copy of whatever secrets a restore needs and the backup lacks. */
+  readonly secretsKeptElsewhere?: boolean | undefined;
   /** Reads the files as they are, without asking the quorum whether they are current. */
   readonly stale?: boolean | undefined;
   warn(text: string): void;
@@ -45,8 +48,9 @@ export interface SaveOptions {
 export async function saveBackup(
   data: DataDirectory,
   path: string,
-  { passphrase, stale, warn }: SaveOptions,
+  { passphraseFile, secretsKeptElsewhere, stale, warn }: SaveOptions,
 ): Promise<Manifest> {
+  const passphrase = passphraseFile === undefined ? undefined : readPassphrase(passphraseFile);
   if (existsSync(path))
     throw new MesozooError('BAD_ARGUMENT', `${path} exists already: choose another name`);
   if (data.readCoords().present.length === 0)
@@ -54,6 +58,7 @@ export async function saveBackup(
       'WRONG_DATA_DIRECTORY',
       `${data.path} has no coord: save the backup on a host that has one`,
     );
+  if (!secretsKeptElsewhere) assertRestorable(data, passphraseFile);
   // Read at each use, because a rotation may be under way.
   const secrets = () => applySecretOverrides(data.loadSecrets());
   const temporary = withFileErrors(`save ${path}`, () => mkdtempSync(`${path}.partial-`));
@@ -79,10 +84,6 @@ export async function saveBackup(
       );
     else if (!hasHistory && image.tree.find(treePaths.history) !== undefined)
       warn('the backup lacks the task history, because this host has no readable replica of it');
-    if (passphrase === undefined)
-      warn(
-        `the backup lacks the cluster's secrets, and cannot be restored without them: keep a copy of ${data.secretsPath}, or use --passphrase-file`,
-      );
     const manifest = await writeBackup(path, join(temporary, 'backup'), {
       clusterId: data.readCluster()!.clusterId,
       image,

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { DataDirectory } from '../config/data-directory.ts';
-import { BackupScheduler, SCHEDULE_FILE } from './schedule.ts';
+import { BackupScheduler, hashNewestSecret, SCHEDULE_FILE } from './schedule.ts';
 
 const DAY_MS = 86_400_000;
 const save = async (path: string) => writeFileSync(path, '');
@@ -17,17 +17,24 @@ async function setUp() {
     vi.useRealTimers();
     rmSync(data.path, { recursive: true });
   });
+  data.loadSecrets();
   data.openCluster(1);
-  const schedule = (name: string) => {
+  const kept = { keptSecretSha256: hashNewestSecret(data) };
+  const schedule = (name: string, secrets: object = kept) => {
     mkdirSync(data.resolve(name));
-    data.write(SCHEDULE_FILE, { directory: data.resolve(name), everySeconds: 86_400, keep: 3 });
+    data.write(SCHEDULE_FILE, {
+      directory: data.resolve(name),
+      everySeconds: 86_400,
+      keep: 3,
+      ...secrets,
+    });
     return data.resolve(name);
   };
   const restart = () =>
     new BackupScheduler(data, { error: () => undefined }, new AbortController().signal);
   const [directory, scheduler] = [schedule('backups'), restart()];
   await scheduler.check(save);
-  return { directory, scheduler, schedule, restart };
+  return { data, directory, scheduler, schedule, restart };
 }
 
 test('backups without their directory fail and become overdue, also across a restart', async () => {
@@ -46,6 +53,23 @@ test('backups without their directory fail and become overdue, also across a res
   mkdirSync(directory);
   await next.check(save);
   expect(listCodes(next)).toEqual([]);
+});
+
+test('a schedule whose backups lack secrets goes on saving, and is a problem until it is mended', async () => {
+  const { data, scheduler, schedule } = await setUp();
+  const check = async (name: string, secrets?: object) => {
+    const directory = schedule(name, secrets);
+    await scheduler.check(save);
+    expect(readdirSync(directory)).toHaveLength(1);
+    return scheduler.inspect()!.map(({ code, message }) => `${code} ${message}`);
+  };
+  expect(await check('bare', {})).toEqual([expect.stringMatching(/^BACKUP_FAILING .*passphrase/)]);
+  expect(await check('old', { keptSecretSha256: '0' })).toEqual([
+    expect.stringContaining('rotated'),
+  ]);
+  expect(await check('kept')).toEqual([]);
+  mkdirSync(data.resolve('master-1/secrets'), { recursive: true });
+  expect(await check('encrypted', { passphraseFile: '/passphrase' })).toEqual([]);
 });
 
 test('a suspend is no problem, a hanging backup is, and another directory ends it', async () => {

@@ -9,13 +9,16 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { z } from 'zod';
-import type { HostFinding } from '#protocol/cluster/host-report.ts';
+import { FINDING_LENGTH_MAX, type HostFinding } from '#protocol/cluster/host-report.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import { lowerPriority } from '#runtime/basics/cpu-priority.ts';
 import { succeeds, tryRead, tryReadText } from '#runtime/basics/try-read.ts';
-import type { DataDirectory } from '../config/data-directory.ts';
+import { applySecretOverrides, type DataDirectory } from '../config/data-directory.ts';
+import { getKeyring } from '../config/keyring.ts';
 import { formatFileTime } from '../config/replacement.ts';
 import type { Reporter } from '../core/reporter.ts';
+import { hashSecret } from './backup-file.ts';
+import { findRestoreObstacle } from './restorability.ts';
 
 export const SCHEDULE_FILE = 'backup.json';
 /** Has the Unix milliseconds of the newest backup, for the time when its directory is away. */
@@ -35,6 +38,8 @@ const scheduleSchema = z.object({
   everySeconds: z.number().positive(),
   keep: z.int().min(1),
   passphraseFile: z.string().optional(),
+  /** Set if the operator keeps the secrets elsewhere: `hashNewestSecret` at that time. */
+  keptSecretSha256: z.string().optional(),
 });
 export type BackupSchedule = z.infer<typeof scheduleSchema>;
 
@@ -44,6 +49,28 @@ export function readSchedule(data: DataDirectory): BackupSchedule | undefined {
     SCHEDULE_FILE,
     scheduleSchema,
     'run "mesozoo backup schedule DIRECTORY" again',
+  );
+}
+
+/** Identifies the newest generation of the secrets, which a copy must have to serve in a restore. */
+export function hashNewestSecret(data: DataDirectory): string {
+  return hashSecret(getKeyring(applySecretOverrides(data.loadSecrets())).known.at(-1)!);
+}
+
+/** Returns why the schedule's backups could not be restored after the loss of this disk. */
+export function explainUnrestorable(data: DataDirectory): string | undefined {
+  const schedule = readSchedule(data);
+  if (schedule === undefined) return undefined;
+  const { passphraseFile, keptSecretSha256 } = schedule;
+  const isOutdated = passphraseFile === undefined && keptSecretSha256 !== hashNewestSecret(data);
+  if (keptSecretSha256 !== undefined && !isOutdated) return undefined;
+  const obstacle =
+    keptSecretSha256 === undefined
+      ? findRestoreObstacle(data, passphraseFile)
+      : `the secrets were rotated: copy ${data.secretsPath} to the other machine, and schedule them again`;
+  return (
+    obstacle &&
+    `the scheduled backups could not be restored after the loss of this disk, because ${obstacle}`
   );
 }
 
@@ -112,6 +139,13 @@ export class BackupScheduler {
    * report, so that a restart does not look like a repair.
    */
   inspect(): HostFinding[] | undefined {
+    const findings = this.inspectAttempts();
+    const message = tryRead(() => explainUnrestorable(this.data))?.slice(0, FINDING_LENGTH_MAX);
+    if (findings === undefined || message === undefined) return findings;
+    return [...findings, { code: 'BACKUP_FAILING', severity: 'warning', key: 'secrets', message }];
+  }
+
+  private inspectAttempts(): HostFinding[] | undefined {
     if (this.progress === undefined) return undefined;
     const { tryingSinceMs, failure, hasSucceeded } = this.progress;
     const otherwise = hasSucceeded ? [] : undefined;
@@ -144,6 +178,8 @@ export class BackupScheduler {
   private readonly save = (path: string, { passphraseFile }: BackupSchedule): Promise<unknown> => {
     const program = fileURLToPath(new URL('../../cli/launcher/mesozoo.mjs', import.meta.url));
     const args = [program, 'backup', 'save', path, '--data', this.data.path];
+    // A backup that lacks secrets is better than none, and `inspect` reports the lack.
+    args.push('--secrets-kept-elsewhere');
     if (passphraseFile !== undefined) args.push('--passphrase-file', passphraseFile);
     // A process of its own, because it loads the whole tree.
     const running = promisify(execFile)(process.execPath, args, {

@@ -46,7 +46,7 @@ test('a backup under load is current and consistent, and brings back history and
   })();
   for (let round = 0; round < 5; round++) {
     const before = acknowledged;
-    await run(`mesozoo backup save ${round}.backup`);
+    await run(`mesozoo backup save ${round}.backup --secrets-kept-elsewhere`);
     const { tree } = readBackup(join(directory, `${round}.backup`)).image;
     const [a, b] = ['/a', '/b'].map((path) => Number(Buffer.from(tree.find(path)!.data)));
     expect(a).toBe(b);
@@ -89,7 +89,7 @@ test('tasks, services, volumes and ZooKeeper clients go on after lost writes', a
     "mesozoo submit --cpus 0.1 --volume kept -- 'echo content > $MESOZOO_VOLUME_KEPT/file'",
   );
   await run('mesozoo submit -d --cpus 0.1 --hold --name twice -- true');
-  await run('mesozoo backup save file && cp -a .mesozoo/coord-1 behind');
+  await run('mesozoo backup save file --secrets-kept-elsewhere && cp -a .mesozoo/coord-1 behind');
   const release = 'mesozoo release twice && mesozoo wait twice';
   await run(release);
   const connectClient = async () => {
@@ -160,8 +160,10 @@ test('one host of three recovers, keeps its agents, and fences the other two', a
   await operate(first, `submit -d --name long --on worker -- '${script}'`);
   await expect.poll(() => operate(first, 'ps'), PATIENT).toContain('running');
   for (const host of [first, second]) await crash(host);
-  expect(await survivor.fail('mesozoo backup save file')).toContain('--stale');
-  await survivor.run('mesozoo backup save file --stale && mesozoo down');
+  expect(await survivor.fail('mesozoo backup save file --secrets-kept-elsewhere')).toContain(
+    '--stale',
+  );
+  await survivor.run('mesozoo backup save file --secrets-kept-elsewhere --stale && mesozoo down');
   expect(await survivor.fail('mesozoo recover')).toMatch(/removed.*second.*nothing was changed/s);
   await survivor.run(`mesozoo recover --yes && ${UP} && touch ${gate}`);
   await operate(survivor, 'wait long');
@@ -180,7 +182,7 @@ test('a backup shows in the metrics, and up, status and coord explain the loss o
   const { run, fail, portOffset } = await openShell();
   await run(`${UP} --agents 1 --masters 1`);
   const beforeSeconds = Date.now() / 1000;
-  await run('mesozoo backup save a.backup');
+  await run('mesozoo backup save a.backup --secrets-kept-elsewhere');
   const readBackupSeconds = async () => {
     const page = await (await fetch(`http://127.0.0.1:${8181 + portOffset}/metrics`)).text();
     return Number(/^mesozoo_last_backup_timestamp_seconds (.*)/m.exec(page)?.[1]);

@@ -37,7 +37,7 @@ mesozoo submit --cpus 0.1 -- 'echo "task of $(id -u)"'
 mesozoo zk create /greeting hello
 mesozoo down --data first
 mesozoo recover --yes --data first
-mesozoo backup save file --stale --data first
+mesozoo backup save file --secrets-kept-elsewhere --stale --data first
 
 mount_disks second
 mesozoo backup restore file --secrets-file first/secrets.json --coords 1 --data second

@@ -1,6 +1,6 @@
 /** `mesozoo backup …`: saves, verifies, restores and schedules backups on this host. */
 
-import { accessSync, constants, mkdirSync, rmSync } from 'node:fs';
+import { accessSync, constants, mkdirSync, rmSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -9,9 +9,15 @@ import { ComposeVolumes, resolveClusterData } from '#supervisor/backup/compose-v
 import { withFileErrors } from '#supervisor/backup/file-errors.ts';
 import { assertOwnAccount } from '#supervisor/backup/new-quorum.ts';
 import { readPassphrase } from '#supervisor/backup/passphrase.ts';
+import { assertRestorable } from '#supervisor/backup/restorability.ts';
 import { chooseSecrets, restoreBackup, type SecretSources } from '#supervisor/backup/restore.ts';
 import { saveBackup } from '#supervisor/backup/save.ts';
-import { readSchedule, SCHEDULE_FILE } from '#supervisor/backup/schedule.ts';
+import {
+  explainUnrestorable,
+  hashNewestSecret,
+  readSchedule,
+  SCHEDULE_FILE,
+} from '#supervisor/backup/schedule.ts';
 import { parseUpOptions } from '#supervisor/config/options.ts';
 import { formatPath } from '#supervisor/core/paths.ts';
 import { parseCount, parseSecondsOption } from '../../core/arguments.ts';
@@ -24,9 +30,14 @@ import { formatLocalTime } from '../../format/times.ts';
 interface Options extends SecretSources {
   readonly data?: string;
   readonly json?: boolean;
+  readonly secretsKeptElsewhere?: boolean;
 }
 
 const SECRETS = ['--secrets-file <file>', "a copy of the cluster's secrets.json or .env"] as const;
+const KEPT_ELSEWHERE = [
+  '--secrets-kept-elsewhere',
+  'go without a passphrase: another machine has a copy of secrets.json or .env',
+] as const;
 
 export function addBackup(program: Command, { platform }: CommandDeps): void {
   const backup = program
@@ -52,12 +63,11 @@ Examples:
 
   add('save <file>', 'save the tree, users, secrets and history while the cluster serves')
     .option(...DATA_OPTION)
+    .option(...KEPT_ELSEWHERE)
     .option('--stale', "save this host's data as they are, also when stopped or without a quorum")
     .action(async (file: string, options: Options & { stale?: boolean }) => {
-      const { passphraseFile, stale } = options;
       const manifest = await saveBackup(resolveClusterData(options, platform.env), file, {
-        stale,
-        passphrase: passphraseFile === undefined ? undefined : readPassphrase(passphraseFile),
+        ...options,
         warn: (text) => platform.stderr.write(`mesozoo: warning: ${text}\n`),
       });
       printManifest(platform, options, `saved ${file}`, manifest);
@@ -100,10 +110,16 @@ Start the cluster with ${start} to look first.`;
 
   add('schedule [dir]', 'let this host save backups regularly, or show its schedule')
     .option(...DATA_OPTION)
+    .option(...KEPT_ELSEWHERE)
     .option('--every <time>', 'time between backups (default: 6h)', parseSecondsOption)
     .option('--keep <n>', 'number of backups to keep (default: 28)', parseCount)
     .addOption(
-      new Option('--off', 'end the schedule').conflicts(['every', 'keep', 'passphraseFile']),
+      new Option('--off', 'end the schedule').conflicts([
+        'every',
+        'keep',
+        'passphraseFile',
+        'secretsKeptElsewhere',
+      ]),
     )
     .action((directory: string | undefined, options) => schedule(platform, directory, options));
 }
@@ -113,7 +129,13 @@ function schedule(
   directory: string | undefined,
   options: Options & { every?: number; keep?: number; off?: boolean },
 ): void {
-  const { every: everySeconds = 6 * 3600, keep = 28, passphraseFile, off } = options;
+  const {
+    every: everySeconds = 6 * 3600,
+    keep = 28,
+    passphraseFile,
+    secretsKeptElsewhere,
+    off,
+  } = options;
   const data = resolveClusterData(options, platform.env);
   const refuse = (text: string) => new MesozooError('BAD_ARGUMENT', text);
   if (data instanceof ComposeVolumes)
@@ -127,7 +149,13 @@ function schedule(
   if (off) rmSync(data.resolve(SCHEDULE_FILE), { force: true });
   else if (directory !== undefined) {
     if (everySeconds < 60) throw refuse('--every must be at least 1m');
-    if (passphraseFile !== undefined) readPassphrase(passphraseFile);
+    if (passphraseFile !== undefined) {
+      readPassphrase(passphraseFile);
+      if (!statSync(passphraseFile).isFile())
+        throw refuse(`${passphraseFile} is read for each backup: name a regular file`);
+    }
+    if (!secretsKeptElsewhere) assertRestorable(data, passphraseFile);
+    const keptSecretSha256 = secretsKeptElsewhere ? hashNewestSecret(data) : undefined;
     withFileErrors(`save backups in ${directory}`, () => {
       mkdirSync(directory, { recursive: true, mode: 0o700 });
       accessSync(directory, constants.W_OK);
@@ -137,19 +165,19 @@ function schedule(
       passphraseFile: passphraseFile && resolve(passphraseFile),
     };
     withFileErrors(`write to ${data.path}`, () =>
-      data.write(SCHEDULE_FILE, { ...paths, everySeconds, keep }),
+      data.write(SCHEDULE_FILE, { ...paths, everySeconds, keep, keptSecretSha256 }),
     );
-  } else if ((options.every ?? options.keep ?? passphraseFile) !== undefined)
+  } else if (
+    (options.every ?? options.keep ?? passphraseFile ?? secretsKeptElsewhere) !== undefined
+  )
     throw refuse('name the directory for the backups');
   const current = readSchedule(data);
   const text = current
     ? `a backup every ${current.everySeconds / 60} minutes in ${current.directory}; the newest ${current.keep} are kept`
     : 'no backups are scheduled on this host';
   print(platform, options, text, current ?? null);
-  if (current && current.passphraseFile === undefined)
-    platform.stderr.write(
-      "mesozoo: warning: without --passphrase-file the backups lack the cluster's secrets: keep a copy of secrets.json\n",
-    );
+  const problem = explainUnrestorable(data);
+  if (problem !== undefined) platform.stderr.write(`mesozoo: warning: ${problem}\n`);
 }
 
 function printManifest(platform: Platform, options: Options, title: string, manifest: Manifest) {

@@ -186,7 +186,9 @@ test('a rotation survives kill -9 in every phase, and backups from before and af
   const data = getData(host);
   const up = `${UP} --anonymous off`;
   await run(`${up} && ${submitWithSecret('-d --name before --hold')}`);
-  await run('mesozoo backup save old.backup && cp .mesozoo/secrets.json old.json');
+  await run(
+    'mesozoo backup save old.backup --secrets-kept-elsewhere && cp .mesozoo/secrets.json old.json',
+  );
   const old = data.loadSecrets();
   const command = run('mesozoo rotate || true');
   for (const hasApplied of [
@@ -204,7 +206,9 @@ test('a rotation survives kill -9 in every phase, and backups from before and af
   const stopLoad = await startLoad(host, () => run(submitWithSecret('')));
   await rotateFromPython(host);
   await stopLoad();
-  await run(`${submitWithSecret('-d --name after --hold')} && mesozoo backup save new.backup`);
+  await run(
+    `${submitWithSecret('-d --name after --hold')} && mesozoo backup save new.backup --secrets-kept-elsewhere`,
+  );
   await run('cp .mesozoo/secrets.json new.json');
   expect(
     await fail('mesozoo backup restore new.backup --secrets-file old.json --data other'),

@@ -48,7 +48,7 @@ export class AgingCluster {
     await this.waitUntilServing();
     // A backup takes seconds, which are days here.
     await this.head.runOk(`set -e; mkdir ${BACKUPS}
-      mesozoo backup schedule ${BACKUPS} --every 30d --keep 3
+      mesozoo backup schedule ${BACKUPS} --every 30d --keep 3 --secrets-kept-elsewhere
       mesozoo status webhook http://monitor/webhook
       mesozoo status heartbeat http://monitor/heartbeat`);
   }
