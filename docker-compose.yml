@@ -51,7 +51,7 @@ x-master-environment: &master-environment
   <<: *connection
   NODE_OPTIONS: --max-semi-space-size=8
   MESOZOO_MASTER_SECRET: ${MESOZOO_MASTER_SECRET:?generate the secrets first with "npm run secrets"}
-  # Shows recovery soon after a container is killed. Without it, batch tasks wait five minutes for their agent.
+  # Shows recovery soon after a container is killed. Without it, batch tasks wait until their agent returns.
   MESOZOO_AGENT_REMOVE_SECONDS: ${MESOZOO_AGENT_REMOVE_SECONDS:-30}
   # Serves the Mesos API and /metrics to other containers and, through the published port, to the host.
   MESOZOO_HTTP_HOST: 0.0.0.0

@@ -39,6 +39,7 @@ const commandGroups: Readonly<Record<string, CommandTable>> = {
     hold: async () => (await import('./commands/tasks/kill.ts')).addHold,
     release: async () => (await import('./commands/tasks/kill.ts')).addRelease,
     change: async () => (await import('./commands/tasks/change.ts')).addChange,
+    requeue: async () => (await import('./commands/tasks/requeue.ts')).addRequeue,
     retry: async () => (await import('./commands/tasks/retry.ts')).addRetry,
   },
   'Access a task:': {

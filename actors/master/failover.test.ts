@@ -87,7 +87,7 @@ describe('a new leader', () => {
 
   test('marks the tasks of an absent agent as lost; if the agent returns, it must abandon them', () => {
     const { cluster, first, second, agent } = twoMasters();
-    const lost = cluster.submit({ name: 'lost', requeue: false });
+    const lost = cluster.submit({ name: 'lost', requeue: false, unreachableSeconds: 300 });
     const again = cluster.submit({ name: 'again', retry: { attempts: 2, delaySeconds: 0 } });
     cluster.run(50);
     agent.run(cluster.attempt(lost));

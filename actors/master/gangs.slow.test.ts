@@ -232,7 +232,7 @@ describe('a gang', () => {
 
   test('that loses an agent is killed on the others, and queued again', () => {
     const { cluster, agents, start } = withAgents();
-    const { id } = start();
+    const { id } = start({ ...threeRanks, requeue: true });
     agents[0]!.silent = true;
     cluster.run(15_000);
     expect(cluster.get(id).state).toBe('TASK_UNREACHABLE');
@@ -243,7 +243,7 @@ describe('a gang', () => {
 
   test('is queued again if a rank has failed because the host of another went down', () => {
     const { cluster, start } = withAgents();
-    const { id, ranks } = start();
+    const { id, ranks } = start({ ...threeRanks, requeue: true });
     const [peer, rebooted] = ranks;
     rebooted!.agent.silent = true;
     const failure = { exitCode: 1, reason: 'REASON_COMMAND_EXITED' } as const;

@@ -410,7 +410,7 @@ describe('an agent', () => {
   test('that stays away loses its attempts, which are retried elsewhere and abandoned when it returns', () => {
     const { cluster, agent, master } = withAgent();
     const id = cluster.submit({ name: 'long', retry: { attempts: 2, delaySeconds: 0 } });
-    const lost = cluster.submit({ name: 'lost', requeue: false });
+    const lost = cluster.submit({ name: 'lost', requeue: false, unreachableSeconds: 300 });
     cluster.run(50);
     agent.run(cluster.attempt(id));
     cluster.run(50);
@@ -529,7 +529,12 @@ describe('an agent', () => {
 
   test('gets no tasks in place of its orphans until those have ended', () => {
     const { cluster, agent, master } = withAgent();
-    const lost = cluster.submit({ name: 'lost', requeue: false, resources: { cpus: 3 } });
+    const lost = cluster.submit({
+      name: 'lost',
+      requeue: false,
+      unreachableSeconds: 300,
+      resources: { cpus: 3 },
+    });
     cluster.run(50);
     const [orphan] = agent.started;
     agent.run(orphan!);

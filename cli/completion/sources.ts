@@ -74,7 +74,7 @@ function toCandidates(values: readonly string[]): SourceResult {
 
 async function completeTasks({ connect, target }: SourceDeps, kind = 'all'): Promise<SourceResult> {
   const { call } = await connect();
-  const isLive = ['kill', 'hold', 'release', 'change', 'exec', 'stats'].includes(
+  const isLive = ['kill', 'hold', 'release', 'change', 'requeue', 'exec', 'stats'].includes(
     target.command.name(),
   );
   const request = {

@@ -27,7 +27,7 @@ import { selectTasks, splitByRun } from './selector.ts';
  * An action on tasks. Its name is both the command and the request that is sent for a single task.
  */
 export interface TaskAction<Options> {
-  readonly name: 'kill' | 'hold' | 'release' | 'change' | 'retry';
+  readonly name: ActionName;
   readonly description: string;
   /** Additional request fields. Called once per request. */
   readonly fields?: (
@@ -36,6 +36,7 @@ export interface TaskAction<Options> {
   ) => ActionFields | Promise<ActionFields>;
 }
 
+type ActionName = 'kill' | 'hold' | 'release' | 'change' | 'retry';
 type BulkFields = Omit<CallRequest<'task.bulk'>, 'do'>;
 type ActionFields = Pick<BulkFields, 'graceSeconds' | 'changes' | 'idempotencyKey'>;
 
@@ -50,9 +51,9 @@ interface SelectorOptions {
   readonly yes?: boolean;
 }
 
-interface ActionRun {
+interface ActionRun<Name = ActionName> {
   readonly context: Context;
-  readonly action: TaskAction<never>['name'];
+  readonly action: Name;
   readonly fields: () => Promise<ActionFields | undefined>;
 }
 
@@ -112,8 +113,8 @@ export function addTaskAction<Options>(
   );
 }
 
-async function runOnEach(
-  { context, action, fields }: ActionRun,
+export async function runOnEach(
+  { context, action, fields }: ActionRun<ActionName | 'requeue'>,
   words: readonly string[],
 ): Promise<number> {
   const { connection } = context;

@@ -56,9 +56,8 @@ const POLL_INTERVAL_MS = 1_000;
 /** Long enough for a cluster restart. A master failover takes only seconds. */
 const STATE_TIMEOUT_MS = 60_000;
 /**
- * Replaces `STATE_TIMEOUT_MS` once the task has an attempt. By default an attempt waits 300 s for
- * an unreachable agent, so it can survive a network partition of that length. Its client waits a
- * little longer, so that it does not give up on a task that still runs.
+ * Replaces `STATE_TIMEOUT_MS` once the task has an attempt. The attempt survives a network
+ * partition, so its client does not give up on one of five minutes either.
  */
 const FOLLOW_TIMEOUT_MS = 310_000;
 /** Long enough for an agent to restart. */

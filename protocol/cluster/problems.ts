@@ -17,6 +17,7 @@ export const problemCodes = {
   AGENT_FAULT: 'A host cannot start some or all tasks.',
   LEAVE_WAITING: 'A leaving host has volumes that must be moved or given up.',
   TASK_HELD: 'A task was lost too often, and waits for its owner.',
+  TASK_UNREACHABLE: 'Tasks wait for an unreachable agent, until it returns or somebody decides.',
   SERVICE_DEGRADED: 'A service lacks ready instances, is in a crash loop or has failed.',
   DEPLOYMENT_FAILED: "A service's latest deployment has failed in the last hour.",
   DEPLOYMENT_WAITING: 'A deployment awaits its promotion, or cannot start its instances.',

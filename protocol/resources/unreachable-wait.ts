@@ -10,7 +10,7 @@ export const unreachableSeconds = z
   .max(SECONDS_MAX, expected)
   .optional()
   .describe(
-    "How long an attempt waits for its unreachable agent before it is lost. Default: its role's setting, or else the masters' `--agent-remove-seconds`, or else 300",
+    "How long an attempt waits for its unreachable agent before it is lost. Default: its role's setting, or else the masters' `--agent-remove-seconds`, or else 300 with a retry left or `requeue: true`, and otherwise no limit",
   );
 
 /** With the value `true`, a task's default wait is that of a service. Any written wait still wins. */

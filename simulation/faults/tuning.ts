@@ -115,6 +115,7 @@ export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
       ...draw(random.fork('master'), masterTiming, timingChance),
       ...draw(random, agentLossTiming, timingChance > 0 ? 1 : 0),
       // The default would outlast every run.
+      repeatableUnreachableTimeoutMs: random.fork('repeatable').pick([0, 3000, 8000]),
       batchUnreachableTimeoutMs: random.fork('batch').pick([0, 0, 3000, 8000]),
       ...profile.masterTiming,
     },

@@ -126,7 +126,7 @@ export const settingsTable = {
   agentRemoveSeconds: {
     section: 'host',
     argument: 'n',
-    help: "how long this host's masters wait for an unreachable agent (default: 300; for services 30)",
+    help: "how long this host's masters wait for an unreachable agent (default: 30 for services, 300 for repeatable jobs, no limit for others)",
     schema: integerOption(1, 31_536_000).optional(),
     childVariable: 'MESOZOO_AGENT_REMOVE_SECONDS',
   },

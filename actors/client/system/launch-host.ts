@@ -68,7 +68,11 @@ export type LaunchRecord = object;
 
 /** What a batch task's wait for an unreachable agent depends on. */
 export interface BatchTask {
+  readonly taskId: TaskId;
+  readonly number: number;
   readonly unreachableSeconds: number | undefined;
+  /** Its owner has written that it may run again: it has a retry left, or `requeue: true`. */
+  readonly isRepeatable: boolean;
   /** Its submitter replaces it, as Spark does an executor. */
   readonly isReplaceable: boolean;
   /** The task will not run again: a requeue, an eviction or another rank's end does not count. */

@@ -170,7 +170,10 @@ export class LivenessMonitor {
       yield weigh(size);
     }
     for (const agent of agents.all()) {
-      if (agent.chart.state !== 'unreachable') continue;
+      if (isConnected(agent)) continue;
+      // Only a request ends a wait for an awaited agent, and a new leader has many of those.
+      if (agent.chart.state === 'awaited' && !agent.attempts.values().some((one) => one.isGivenUp))
+        continue;
       const count = this.endExpiredWaits(agent);
       if (count > 0) yield weigh(count);
     }

@@ -11,7 +11,7 @@ function started() {
   const second = cluster.master('m2', { timing });
   const agent = cluster.agent('a1', first);
   cluster.run(600);
-  const id = cluster.submit({ name: 'long' });
+  const id = cluster.submit({ name: 'long', requeue: true });
   cluster.run(50);
   agent.run(cluster.attempt(id));
   const stop = () => {

@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { AgentRow } from '#protocol/cluster/overview-api.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import type { MasterTiming } from '../config/options.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
@@ -26,11 +27,11 @@ function cutOff(requests: readonly object[], timing: Partial<MasterTiming> = {})
   return { cluster, master, agents, agent, ids, taskId: ids[0]!, getStatesAfter };
 }
 
-test("a task's wait comes before its role's, and that before five minutes", () => {
+test("a task's wait comes before its role's, and that before the five minutes of a repeatable task", () => {
   const { cluster, getStatesAfter } = cutOff([
     { queue: 'lab/a', unreachableSeconds: 5 },
     { queue: 'lab/a' },
-    {},
+    { requeue: true },
     { queue: 'lab', unreachableSeconds: 320 },
   ]);
   expect(getStatesAfter(6)).toBe('QUEUED UNREACHABLE UNREACHABLE UNREACHABLE');
@@ -40,6 +41,110 @@ test("a task's wait comes before its role's, and that before five minutes", () =
   expect(getStatesAfter(8)).toBe('QUEUED QUEUED QUEUED UNREACHABLE');
   expect(getStatesAfter(20)).toBe('QUEUED QUEUED QUEUED QUEUED');
   expect(cluster.ask('cluster.state', {}).agents).toEqual([]);
+});
+
+test('by default a task waits without a limit, unless it is declared repeatable', () => {
+  const { cluster, master, agent, getStatesAfter } = cutOff([
+    {},
+    { requeue: false },
+    { retry: { attempts: 2 } },
+    { requeue: true },
+  ]);
+  const other = cluster.agent('a2', master);
+  expect(getStatesAfter(290)).toBe('UNREACHABLE UNREACHABLE UNREACHABLE UNREACHABLE');
+  expect(getStatesAfter(1_000)).toBe('UNREACHABLE UNREACHABLE STAGING STAGING');
+  expect(other.started).toHaveLength(2);
+  const [row] = cluster.ask('cluster.search', { agentId: 'a1' }).agents as AgentRow[];
+  expect(row!.unreachable!.untilMs).toBeUndefined();
+  agent.silent = false;
+  expect(getStatesAfter(5)).toBe('RUNNING RUNNING STAGING STAGING');
+});
+
+test('a task that has used its retries waits without a limit', () => {
+  const { cluster, agent, taskId, getStatesAfter } = cutOff([{ retry: { attempts: 2 } }]);
+  agent.silent = false;
+  getStatesAfter(3);
+  const failure = { exitCode: 1, reason: 'REASON_COMMAND_EXITED' } as const;
+  agent.status(cluster.attempt(taskId), 'TASK_FAILED', failure);
+  expect(getStatesAfter(10)).toBe('STAGING');
+  agent.silent = true;
+  expect(getStatesAfter(700)).toBe('UNREACHABLE');
+});
+
+test.each([
+  { type: 'draining' },
+  { type: 'leaving' },
+  { type: 'leaving', restarts: true },
+] as const)('the notice %j sets no limit either', (notice) => {
+  const { agent, getStatesAfter } = cutOff([{}, { requeue: true }]);
+  agent.silent = false;
+  expect(getStatesAfter(3)).toBe('RUNNING RUNNING');
+  agent.send({ ...notice, epoch: agent.epoch });
+  agent.silent = true;
+  expect(getStatesAfter(700)).toBe('UNREACHABLE QUEUED');
+});
+
+test('a problem names the tasks that wait without a limit, also after a failover', () => {
+  const { cluster, master, agent, getStatesAfter } = cutOff([
+    {},
+    { requeue: true },
+    { array: { indices: '1-2' } },
+  ]);
+  const listProblems = () =>
+    (cluster.ask('cluster.overview', {}).problems as Problem[]).filter(
+      ({ code }) => code === 'TASK_UNREACHABLE',
+    );
+  const problem = {
+    severity: 'degraded',
+    object: 'host/a1',
+    message: 'tasks 1, 3_1, 3_2 wait for the unreachable host a1, and may still run there',
+    remedy: expect.stringMatching(/"mesozoo requeue 1 3_1 3_2".*"mesozoo agent gone a1"/),
+  };
+  expect(listProblems()).toMatchObject([problem]);
+  cluster.failOver(master);
+  expect(listProblems()).toMatchObject([problem]);
+  agent.silent = false;
+  getStatesAfter(5);
+  expect(listProblems()).toEqual([]);
+});
+
+describe.each([
+  ['a task', {}, ''],
+  ['a gang', { gang: { ranks: 2 } }, ''],
+  ['an element', { array: { indices: '1-2' } }, '_2'],
+])('the unlimited wait of %s', (_, request, suffix) => {
+  const decisions = [
+    ['task.kill', /LOST|KILLED/],
+    ['task.requeue', /QUEUED|STAGING/],
+    ['cluster.gone', /QUEUED|STAGING/],
+  ] as const;
+  const moments = ['never', 'before', 'just after'];
+
+  test.each(decisions.flatMap((one) => moments.map((moment) => [one[0], moment, one[1]] as const)))(
+    'ends with %s (failover: %s)',
+    (endpoint, moment, state) => {
+      const { cluster, master, agent, ids, getStatesAfter } = cutOff([request]);
+      const taskId = `${ids[0]}${suffix}`;
+      getStatesAfter(40);
+      if (moment === 'before') cluster.failOver(master);
+      expect(cluster.get(taskId).state).toBe('TASK_UNREACHABLE');
+      cluster.ask(endpoint, endpoint === 'cluster.gone' ? { agentId: agent.agentId } : { taskId });
+      if (moment === 'just after') cluster.failOver(master);
+      getStatesAfter(3);
+      expect(cluster.get(taskId).state).toMatch(state);
+    },
+  );
+});
+
+test('a requeue of a task that was not yet unreachable waits, until it is repeated', () => {
+  const { cluster, agent, taskId, getStatesAfter } = cutOff([{}]);
+  agent.silent = false;
+  getStatesAfter(3);
+  agent.silent = true;
+  cluster.ask('task.requeue', { taskId });
+  expect(getStatesAfter(400)).toBe('KILLING');
+  cluster.ask('task.requeue', { taskId });
+  expect(getStatesAfter(1.5)).toBe('QUEUED');
 });
 
 test("the masters' option replaces only the default", () => {
@@ -78,7 +183,7 @@ test.each([
 });
 
 test('marking an overdue agent as gone ends the wait', () => {
-  const { cluster, getStatesAfter } = cutOff([{}]);
+  const { cluster, getStatesAfter } = cutOff([{ requeue: true }]);
   expect(getStatesAfter(40)).toBe('UNREACHABLE');
   const [row] = cluster.ask('cluster.search', {}).agents as AgentRow[];
   expect(row!.unreachable!.untilMs! - row!.unreachable!.sinceMs!).toBeGreaterThan(300_000);
@@ -87,7 +192,9 @@ test('marking an overdue agent as gone ends the wait', () => {
 });
 
 test('a gang waits for its silent rank, also if the other fails, and explain shows until when', () => {
-  const { cluster, agents, taskId, getStatesAfter } = cutOff([{ gang: { ranks: 2 } }]);
+  const { cluster, agents, taskId, getStatesAfter } = cutOff([
+    { gang: { ranks: 2 }, requeue: true },
+  ]);
   const peer = agents[0]!;
   let isPeerNotified = false;
   cluster.world.intercept = ({ payload }) => {

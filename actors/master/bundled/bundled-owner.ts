@@ -224,7 +224,9 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
 
   giveUp(attemptId: AttemptId): void {
     const launch = this.find(attemptId);
-    if (launch?.chart.value === 'unreachable') launch.isGivenUp = true;
+    if (launch?.chart.value !== 'unreachable') return;
+    launch.isGivenUp = true;
+    this.listener.persist(attemptId);
   }
 
   hasFault(agentId: string): boolean {

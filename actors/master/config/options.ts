@@ -108,8 +108,10 @@ export interface MasterTiming {
   readonly pingTimeoutMs: number;
   /** An agent that stays unreachable for this long loses its attempts, except batch tasks. */
   readonly agentRemoveTimeoutMs: number;
-  /** A batch task's default wait for an unreachable agent, if above the removal timeout. */
-  readonly batchUnreachableTimeoutMs: number;
+  /** The wait for an unreachable agent that an operator has set for all batch tasks. */
+  readonly batchUnreachableTimeoutMs?: number | undefined;
+  /** Without that, the wait of a batch task that is declared repeatable. Others have no limit. */
+  readonly repeatableUnreachableTimeoutMs: number;
   /** The removal timeout for an agent that was stopped and left its attempts running. */
   readonly agentRestartTimeoutMs: number;
   /** After a mass failure, which may be a network partition, one agent is removed per interval. */
@@ -148,7 +150,7 @@ export const defaultTiming: MasterTiming = {
   idlePingsPerSecond: 50,
   pingTimeoutMs: 10_000,
   agentRemoveTimeoutMs: 30_000,
-  batchUnreachableTimeoutMs: 300_000,
+  repeatableUnreachableTimeoutMs: 300_000,
   agentRestartTimeoutMs: 600_000,
   removalIntervalMs: 20_000,
   agentReregisterTimeoutMs: 20_000,

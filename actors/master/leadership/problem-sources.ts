@@ -7,6 +7,7 @@ import { listServiceProblems } from '#protocol/services/service-alerts.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { BundledFramework } from '../../client/system/bundled-framework.ts';
 import { checkTable } from '../../shared/auth/shared-limit.ts';
+import { listUnlimitedWaits } from '../agents/unreachable-wait.ts';
 import { listDisconnectedFrameworks, listUnschedulable } from '../api/overview/overview.ts';
 import { listImageProblems } from '../frameworks/image-permission.ts';
 import type { Kernel } from '../kernel/kernel.ts';
@@ -49,6 +50,7 @@ export function addKernelSources(
     yield* servers.listProblems(hosts);
     yield* listHostProblems(reports);
     yield* listRemovedAgents(kernel);
+    yield* listUnlimitedWaits(kernel);
     yield* kernel.agentController.leavingHosts.listProblems();
     yield* kernel.options.describeOtherClusters?.() ?? [];
     yield* listImageProblems(kernel, kernel.frameworks.all());

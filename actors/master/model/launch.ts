@@ -105,6 +105,8 @@ interface StoredLaunchFields {
   readonly requestOrder?: number | undefined;
   /** Set once the task was amended after its launch. */
   amendment?: Amendment | undefined;
+  /** It was killed or requeued on request while it was unreachable, which ends a batch task's wait. */
+  isGivenUp?: true | undefined;
 }
 
 export interface Launch extends StoredLaunchFields {
@@ -140,8 +142,6 @@ export interface Launch extends StoredLaunchFields {
   confirmedRevision?: number;
   /** The framework will run the task again after the kill. */
   isRequeued?: boolean | undefined;
-  /** It was killed or requeued on request while it was unreachable, which ends a batch task's wait. */
-  isGivenUp?: true | undefined;
   /**
    * The kill is not committed yet, so it must not be sent. If this leader failed, its successor
    * would see the attempt end without a kill, take that for a failure, and retry the task.
@@ -192,6 +192,7 @@ export function toLaunchNode(launch: Launch): LaunchNode {
     revocable: launch.revocable,
     requestOrder: launch.requestOrder,
     amendment: launch.amendment,
+    isGivenUp: launch.isGivenUp,
     statuses: launch.statusCount,
     pending: launch.pending,
     history: launch.history?.map(({ state, timestamp }) => [state, timestamp]),
@@ -257,6 +258,7 @@ export function fromLaunchNode(
     revocable: node.revocable,
     requestOrder: node.requestOrder,
     amendment: node.amendment,
+    isGivenUp: node.isGivenUp,
     committedAmendment: toAmendMessage({ attemptId, info: node.info, amendment: node.amendment }),
     statusCount: node.statuses,
     role: node.role,

@@ -117,7 +117,7 @@ function addSet(role: Command, deps: CommandDeps): void {
     .option('--no-revocable', 'let only tasks that ask for it start on such cpus')
     .option(
       '--unreachable-seconds <time>',
-      'how long its tasks wait for an unreachable agent (default: 5m)',
+      'how long its tasks wait for an unreachable agent before they run again (default: no limit)',
       (text) =>
         text === NONE ? NONE : validateSetting('unreachableSeconds', parseSecondsOption(text)),
     )

@@ -17,7 +17,7 @@ function createCluster(tasks: readonly TaskView[]): FakeCluster {
     more: false,
   });
   cluster.replies['task.bulk'] = () => ({ count: tasks.length, taskIds: [] });
-  for (const action of ['kill', 'hold', 'release'])
+  for (const action of ['kill', 'hold', 'release', 'requeue'])
     cluster.replies[`task.${action}`] = ({ taskId }) => ({ taskId, state: 'TASK_KILLING' });
   return cluster;
 }
@@ -27,6 +27,15 @@ const running = (count: number, name = 'sim') =>
   );
 const getRequests = (cluster: FakeCluster, subject: string) =>
   cluster.requests.filter((one) => one.subject === subject).map(({ request }) => request);
+
+test('requeue sends a request for each task, and goes on after one that is unknown', async () => {
+  const cluster = createCluster([...running(1, 'sim'), ...running(1, 'other')]);
+  expect(await cluster.run('requeue', 'sim', 'typo', 'other')).toMatchObject({ exitCode: 1 });
+  expect(getRequests(cluster, 'task.requeue')).toEqual([
+    { taskId: 'sim-0' },
+    { taskId: 'other-0' },
+  ]);
+});
 
 describe('kill', () => {
   test('a name selects its only active task, and is rejected if there are several', async () => {

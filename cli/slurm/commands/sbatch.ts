@@ -101,6 +101,7 @@ function checkForeignDirectives(call: SlurmContext, script: string): void {
 function buildFields(options: Options, name: string): Partial<SubmitInput> {
   const array = options.read('array', arrayIndices);
   const mode = options.get('open-mode') ?? 'truncate';
+  const requeue = options.last('requeue', 'no-requeue');
   if (mode !== 'append' && mode !== 'truncate') failUsage('--open-mode must be append or truncate');
   // Expand these here: the cluster would substitute the sanitized task name, and create one file
   // per node.
@@ -108,7 +109,7 @@ function buildFields(options: Options, name: string): Partial<SubmitInput> {
     fillPattern(pattern, { x: name.replaceAll('%', '%%'), t: 0, n: 0 });
   return {
     ...(array && { array: { ...array, numbered: true } }),
-    ...(options.last('requeue', 'no-requeue')?.name === 'no-requeue' && { requeue: false }),
+    ...(requeue && { requeue: requeue.name === 'requeue' }),
     output: {
       stdout: file(options.get('output') ?? (array ? 'slurm-%A_%a.out' : 'slurm-%j.out')),
       reportsEnd: true,

@@ -111,7 +111,7 @@ export function addSubmitOptions(command: Command, deps: CommandDeps): Command {
     .option('--no-requeue', 'count an attempt that is lost, drained or preempted against --retry')
     .option(
       '--unreachable-seconds <time>',
-      'wait for an unreachable agent (default: 5m)',
+      'run it again when its agent has been unreachable for this long (default: wait; 5m with --retry)',
       parseSecondsOption,
     )
     .option(

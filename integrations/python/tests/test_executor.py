@@ -221,7 +221,7 @@ class ExecutorTest(unittest.TestCase):
         executor = self.create(here=False, python=sys.executable, scratch=".")
         self.assertEqual(list(executor.map(len, [bytes(10**6), b"ab"])), [10**6, 2])
 
-    def test_a_large_result_that_is_lost_is_computed_again(self) -> None:
+    def test_a_large_result_that_is_lost_is_computed_again_only_on_request(self) -> None:
         def lose_first_result() -> bytes:
             import atexit
 
@@ -230,11 +230,14 @@ class ExecutorTest(unittest.TestCase):
                 atexit.register(os.system, 'rm "$MESOZOO_SANDBOX"/result-*')
             return bytes(100_000)
 
+        self.expect_failure(self.executor.submit(lose_first_result), "lost", "its result is lost")
+        Path("ran").unlink()
+        executor = self.create(requeue=True)
         with self.assertLogs("mesozoo") as logs:
-            results = self.executor.map(lambda _: lose_first_result(), [bytes(100_000)])
+            results = executor.map(lambda _: lose_first_result(), [bytes(100_000)])
             self.assertEqual(list(results), [bytes(100_000)])
             # A third run would lack its arguments.
-            self.assertEqual(list(self.executor.fetch(results.number or 0)), [bytes(100_000)])
+            self.assertEqual(list(executor.fetch(results.number or 0)), [bytes(100_000)])
         self.assertIn("running it again", logs.output[0])
 
     def test_a_retry_by_hand_says_that_its_large_arguments_are_gone(self) -> None:

@@ -31,7 +31,7 @@ test('steps outlast a partition of 75 s', { timeout: 600_000 }, async () => {
   const hosts = [lab.getHost('gpu1'), lab.getHost('gpu2')];
   for (const host of hosts) host.partition();
   await pause(75_000);
-  expect(await lab.run('mesozoo explain 1 --json')).toContain('its wait of 300 s ends');
+  expect(await lab.run('mesozoo explain 1 --json')).toContain('waits until the agent returns');
   for (const host of hosts) host.heal();
   writeFileSync(lab.getPath('stop'), '');
 

@@ -88,7 +88,7 @@ function formatStateDetails({ state, attempts, drain, unreachable, ...agent }: A
       ? `${since(drain!.sinceMs)}: accepts no new tasks; waiting for ${tasks} to end.`
       : `${since(drain!.sinceMs)}: any of its ${tasks} still running at ${formatTime(drain!.untilMs)} will be requeued.${drain!.acceptsTasks ? ' Tasks whose time limit ends earlier may still start.' : ''}`;
   if (state !== 'unreachable') return `${since(agent.registeredAtMs)}.`;
-  // The master may have no deadline for an agent that has never registered with this leader.
+  // There is no deadline if a task waits without a limit, or this leader has never seen the agent.
   if (unreachable?.untilMs === undefined) return `${since(unreachable?.sinceMs)}.`;
   // The agent of a known host is not removed when the wait ends. Only its tasks are given up.
   if (agent.host && attempts === 0) return `${since(unreachable.sinceMs)}.`;

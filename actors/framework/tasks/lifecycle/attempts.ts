@@ -161,7 +161,10 @@ export class AttemptController implements LaunchListener {
     if (task === undefined || findServiceName(task.request) !== undefined) return undefined;
     const { request, chart } = task;
     return {
+      taskId: task.id,
+      number: task.order,
       unreachableSeconds: request.unreachableSeconds,
+      isRepeatable: request.requeue === true || chart.context.attemptsLeft > 0,
       isReplaceable: request.labels?.[REPLACEABLE_LABEL] === 'true',
       isBeingKilled: chart.context.killRequested,
     };

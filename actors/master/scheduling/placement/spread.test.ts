@@ -15,7 +15,7 @@ function running() {
   cluster.lead(master);
   const agent = cluster.agent('a1', master, {}, rack('r1'));
   cluster.run(100);
-  const first = cluster.submit(web);
+  const first = cluster.submit({ ...web, requeue: true });
   cluster.run(100);
   agent.run(cluster.attempt(first));
   cluster.run(100);

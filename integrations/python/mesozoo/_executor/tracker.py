@@ -36,7 +36,7 @@ from .submissions import Submission, Throttle
 
 Futures = list[CallFuture[Any]]
 
-# As long as a running task waits for its unreachable agent by default.
+# How long a large result waits for the agent that has it.
 _AGENT_SECONDS = 300
 _ENDS_PER_PAGE = 500
 _KILL_SECONDS = 10
@@ -183,7 +183,9 @@ class Tracker:
         labels = request["labels"]
         is_chunk = labels[CHUNKSIZE_LABEL] != "1"
         pending = {one: CallFuture[Any](self, one, number, is_chunk) for one in ids}
-        may_rerun = request.get("requeue", True)
+        # A call runs again for a lost result only if its owner has declared it repeatable.
+        has_retries = request.get("retry", {}).get("attempts", 1) > 1
+        may_rerun = request.get("requeue", has_retries or "unreachableSeconds" in request)
         calls_file = labels.get(CALLS_FILE_LABEL)
         futures = pending.values()
         submission = Submission(task_id, is_own, may_rerun, calls_file, pending, set(futures))

@@ -102,6 +102,7 @@ export const decays = {
     const name = `spot${cluster.clocks.day}`;
     return {
       problems: [`AGENT_UNREACHABLE host/${name}`],
+      consequences: [formatWaitingTasks(name)],
       inject: async () => (await cluster.joinAgent(name)).destroy(),
       repair: () => cluster.head.runOk(`mesozoo leave ${name} --now`),
     };
@@ -111,7 +112,7 @@ export const decays = {
     const host = random.pick(cluster.servers);
     return {
       problems: listOutageProblems(host),
-      consequences: [SHOP_DEGRADED],
+      consequences: [SHOP_DEGRADED, formatWaitingTasks(host.name)],
       inject: () => host.cutPower(),
       repair: () => cluster.boot(host),
     };
@@ -157,7 +158,7 @@ function bootWithWrongClock({ cluster, random }: DecayDeps, errorSeconds: number
   return {
     problems: [`CLOCK_SKEW host/${host.name}`],
     // On a slow machine, the boot itself lasts long enough to be posted.
-    consequences: [...listOutageProblems(host), SHOP_DEGRADED],
+    consequences: [...listOutageProblems(host), SHOP_DEGRADED, formatWaitingTasks(host.name)],
     inject: () => reboot(cluster, [host], errorSeconds),
     repair: () => cluster.clocks.setError(host, 0),
   };
@@ -165,6 +166,11 @@ function bootWithWrongClock({ cluster, random }: DecayDeps, errorSeconds: number
 
 function listOutageProblems({ name }: LabHost): string[] {
   return [`AGENT_UNREACHABLE host/${name}`, 'COORD_FAILED coords', 'MASTER_MISSING masters'];
+}
+
+/** Posted only if a task happens to run on the host. */
+function formatWaitingTasks(hostName: string): string {
+  return `TASK_UNREACHABLE host/${hostName}`;
 }
 
 async function reboot(cluster: AgingCluster, hosts: readonly LabHost[], errorSeconds: number) {

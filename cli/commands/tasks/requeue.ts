@@ -1,0 +1,28 @@
+/** `mesozoo requeue TASK…`: stops running tasks, or gives up unreachable ones, and queues them again. */
+import type { Command } from 'commander';
+import { addClusterOptions } from '../../core/options.ts';
+import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { runOnEach } from '../../tasks/actions.ts';
+
+export function addRequeue(program: Command, deps: CommandDeps): void {
+  const command = program
+    .command('requeue')
+    .description('stop running or unreachable tasks, and queue them again')
+    .argument('<task...>', 'task numbers, names or ids');
+  addClusterOptions(command)
+    .action((words: string[]) =>
+      runWithCluster(deps, command, (context) =>
+        runOnEach({ context, action: 'requeue', fields: async () => undefined }, words),
+      ),
+    )
+    .addHelpText(
+      'after',
+      `
+Each task keeps its number, and uses no retry. A task on an unreachable agent starts again at once, although its
+process may still run there.
+
+Examples:
+  mesozoo requeue report
+  mesozoo requeue 12 15_3`,
+    );
+}
