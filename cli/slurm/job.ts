@@ -4,6 +4,7 @@ import { constants } from 'node:os';
 import { resolve } from 'node:path';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { getArrayIndices } from '#protocol/tasks/arrays/index-ranges.ts';
+import { holdCauseTexts } from '#protocol/tasks/hold-causes.ts';
 import { fillPattern } from '#protocol/tasks/spec/file-patterns.ts';
 import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import type {
@@ -131,6 +132,7 @@ export const JOB_FIELDS = [
   'reason',
   'held',
   'heldBy',
+  'holdCause',
   'killRequested',
   'endedAtMs',
   'attempt',
@@ -308,6 +310,8 @@ export class Job<Task extends JobTask = TaskView> {
       return `${reason}, UnavailableNodes:${formatHostList(downNodes)}`;
     if (reason === 'ReqNodeNotAvail' && fault)
       return `${reason}, ${fault.hostname}: ${fault.reason}`;
+    const { holdCause } = this.task;
+    if (holdCause && this.state === 'PENDING') return `${reason}, ${holdCauseTexts[holdCause]}`;
     if (requeue === undefined || this.task.held) return reason;
     return `${reason}, requeued: ${formatRequeue(requeue)}`;
   }

@@ -3,9 +3,10 @@
  * tasks, or in bulk on all that match a filter.
  */
 
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { CallRequest } from '#protocol/nats/calls.ts';
+import { type HoldCause, holdCauses } from '#protocol/tasks/hold-causes.ts';
 import { formatSparedServices } from '#protocol/tasks/service-tasks.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
@@ -48,6 +49,7 @@ interface SelectorOptions {
   readonly agent?: string;
   readonly since?: number;
   readonly search?: string;
+  readonly cause?: HoldCause;
   readonly yes?: boolean;
 }
 
@@ -92,10 +94,17 @@ export function addTaskAction<Options>(
         : 'select all tasks that have not ended',
     )
     .option('-y, --yes', `do not ask for confirmation for more than ${UNCONFIRMED_MAX} tasks`);
+  if (action === 'release' || action === 'kill')
+    command.addOption(
+      new Option(
+        '--cause <cause>',
+        'select the tasks that the cluster holds for this cause',
+      ).choices(holdCauses),
+    );
   return addClusterOptions(command).action(
     async (words: string[], options: Options & SelectorOptions) => {
-      const { state, queue, user, agent, since, all, search } = options;
-      const hasFilter = (state ?? queue ?? user ?? agent ?? since ?? all) !== undefined;
+      const { state, queue, user, agent, since, all, search, cause } = options;
+      const hasFilter = (state ?? queue ?? user ?? agent ?? since ?? all ?? cause) !== undefined;
       if (search !== undefined && (hasFilter || words.length > 0 || search.trim() === ''))
         return command.error(
           'error: --search takes a non-empty query and cannot be combined with other selectors',
@@ -184,7 +193,9 @@ async function runInBulk(
   };
   const sum = (replies: readonly TaskReplies['bulk'][]) =>
     replies.reduce((all, { count }) => all + count, 0);
-  const matchCount = options.yes === true ? 0 : sum(await sendAll({ dryRun: true }));
+  // The cluster has held these tasks only to get this answer, so we do not ask again.
+  const isConfirmed = options.yes === true || (action === 'release' && options.cause !== undefined);
+  const matchCount = isConfirmed ? 0 : sum(await sendAll({ dryRun: true }));
   if (matchCount > UNCONFIRMED_MAX && !(await confirm(context, `${action} ${matchCount} tasks?`))) {
     context.report(`mesozoo: ${matchCount} tasks match; nothing was changed. Add --yes to confirm`);
     return exitCodes.failed;
@@ -209,7 +220,7 @@ async function buildFilters(
   connection: Connection,
   action: ActionRun['action'],
   words: readonly string[],
-  { state, queue, user, agent, since, all, search }: SelectorOptions,
+  { state, queue, user, agent, since, all, search, cause }: SelectorOptions,
 ): Promise<BulkFields[]> {
   if (search !== undefined) return [{ search }];
   const common = {
@@ -218,6 +229,7 @@ async function buildFilters(
     ...(user !== undefined && { owner: user }),
     ...(agent !== undefined && { agentId: (await findAgent(connection, agent)).agentId }),
     ...(since !== undefined && { sinceMs: since }),
+    ...(cause !== undefined && { cause }),
   };
   const filters: BulkFields[] = words.length === 0 ? [common] : [];
   for (const word of words) {

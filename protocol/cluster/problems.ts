@@ -16,7 +16,7 @@ export const problemCodes = {
   AGENT_UNREACHABLE: 'A host is down, or an agent is unreachable.',
   AGENT_FAULT: 'A host cannot start some or all tasks.',
   LEAVE_WAITING: 'A leaving host has volumes that must be moved or given up.',
-  TASK_HELD: 'A task was lost too often, and waits for its owner.',
+  TASK_HELD: 'A task was lost too often, or may have run already, and waits for its release.',
   TASK_UNREACHABLE: 'Tasks wait for an unreachable agent, until it returns or somebody decides.',
   SERVICE_DEGRADED: 'A service lacks ready instances, is in a crash loop or has failed.',
   DEPLOYMENT_FAILED: "A service's latest deployment has failed in the last hour.",

@@ -20,6 +20,7 @@ import {
   validateExecRequest,
 } from './exec-api.ts';
 import type { HistoryView, UsageRow } from './history-api.ts';
+import { holdCauses } from './hold-causes.ts';
 import { outputNames } from './spec/process-settings.ts';
 import type { FileAccess, InputSource } from './spec/task-files.ts';
 import { signalFields } from './spec/task-info.ts';
@@ -143,6 +144,10 @@ export const taskEndpoints = {
         search: searchQuery
           .optional()
           .describe('A search query instead of the filter; array elements then count individually'),
+        cause: z
+          .enum(holdCauses)
+          .optional()
+          .describe('Only the tasks that the cluster holds for this cause'),
         dryRun: z.boolean().optional().describe('Only counts the matching tasks'),
         graceSeconds: z.number().min(0).max(3600).optional().describe('Of `kill`'),
         changes: changes.optional().describe('Of `change`; optional for `retry`'),
@@ -160,6 +165,11 @@ export const taskEndpoints = {
           request.search === undefined ||
           Object.keys(taskFilter).every((field) => !(field in request)),
         'search: cannot be combined with filter fields',
+      )
+      .refine(
+        ({ cause, array, do: action }) =>
+          cause === undefined || (action !== 'retry' && array === undefined),
+        'cause: cannot be combined with "retry" or with array',
       ),
     /**
      * `taskIds` has the first 1,000 ids (for `retry`, of the new tasks). `skipped` gives the reason

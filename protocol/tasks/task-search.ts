@@ -134,6 +134,7 @@ export const viewFields: Readonly<Record<ViewField, true>> = {
   redacted: true,
   held: true,
   heldBy: true,
+  holdCause: true,
   killRequested: true,
   payload: true,
   notification: true,

@@ -4,6 +4,7 @@ import type { Requirement } from '../resources/constraints.ts';
 import type { Resources } from '../resources/resources.ts';
 import type { UserShare } from '../resources/user-share.ts';
 import type { HealthView } from './check-results.ts';
+import type { HoldCause } from './hold-causes.ts';
 import type { NotificationView } from './task-completion.ts';
 import type { DependencyEnd, TaskRequest } from './task-request.ts';
 import type { TaskReason, TaskState } from './task-states.ts';
@@ -152,6 +153,8 @@ export interface TaskView extends KillDetails, Partial<TraceContext> {
   readonly held?: true;
   /** The operator or role manager who holds the task or array. Its owner cannot release it then. */
   readonly heldBy?: string;
+  /** The cluster holds the task or array, because its work may have been done already. */
+  readonly holdCause?: HoldCause;
   /** Only with TASK_LOST: the task was killed, but its agent has not confirmed the end. */
   readonly killRequested?: true;
   readonly payload?: PayloadView;

@@ -2,6 +2,7 @@
  * The shapes of the masters' records, as far as recovery depends on them. They set no limits: a
  * record that fails is skipped, which must not happen to one that any release has written.
  */
+
 import {
   anyNumber,
   anyText,
@@ -16,6 +17,7 @@ import {
   refine,
   tuple,
 } from '../core/checks.ts';
+import { holdCauses } from '../tasks/hold-causes.ts';
 import type { PortKind } from '../tasks/spec/check-kinds.ts';
 import { taskStates } from '../tasks/task-states.ts';
 
@@ -97,6 +99,7 @@ export const storedTaskState = record({
     held: optional(flag),
   }),
   attempts: count,
+  holdCause: optional(oneOf(holdCauses)),
   failedOn: optional(anyText),
   endedAtMs: optional(anyNumber),
   changes: optional(anyRecord),

@@ -10,6 +10,7 @@ import { type Enrollment, readEnrollment, writeEnrollment } from '../hosts/model
 import { listServers, registrySchema } from '../hosts/model/registry.ts';
 import { parseRegistry } from '../hosts/registry/store.ts';
 import { readNewestState } from './coord-files.ts';
+import { holdUnfinishedTasks } from './hold-tasks.ts';
 import {
   assertSecretsMatch,
   invalidateEndPositions,
@@ -39,6 +40,8 @@ export interface RecoveryPlan {
   readonly unreadableSlots: number;
   /** Whether this host has the task history and the secrets of tasks. */
   readonly hasMasterData: boolean;
+  /** The unfinished batch tasks, which will not start until they are released. */
+  readonly heldTasks: number;
   readonly oldCoords: readonly number[];
   readonly newCoords: readonly number[];
   /** The other hosts with a coord or master. */
@@ -76,6 +79,7 @@ export async function recoverQuorum(
       commitIndex,
       unreadableSlots,
       hasMasterData: hasMasterData(data),
+      heldTasks: holdUnfinishedTasks(next, Date.now(), { keepsAgents: true }),
       oldCoords,
       newCoords: present,
       removedHosts,

@@ -1,4 +1,5 @@
 /** Creates a cluster from a backup. */
+
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { parseEnv } from 'node:util';
@@ -19,6 +20,7 @@ import { getKeyring, retireSecret } from '../config/keyring.ts';
 import { type Backup, hashSecret } from './backup-file.ts';
 import { ComposeVolumes } from './compose-volumes.ts';
 import { withFileErrors } from './file-errors.ts';
+import { holdUnfinishedTasks } from './hold-tasks.ts';
 import {
   assertEmpty,
   assertSecretsMatch,
@@ -84,13 +86,13 @@ export function chooseSecrets(
   return data.loadSecrets();
 }
 
-/** Resolves with the new cluster's zxid. Rejects with WRONG_DATA_DIRECTORY unless `data` is empty. */
+/** Rejects with WRONG_DATA_DIRECTORY unless `data` is empty. */
 export function restoreBackup(
   data: DataDirectory,
   backup: Backup,
   secrets: Secrets,
   coordCount: number,
-): Promise<number> {
+): Promise<{ zxid: number; heldTasks: number }> {
   return whileStopped(data, async () => {
     assertEmpty(data);
     if (data instanceof ComposeVolumes && coordCount !== data.readCoords().present.length)
@@ -105,6 +107,7 @@ export function restoreBackup(
     unbindDirectories(image);
     invalidateEndPositions(image);
     markMovesAsRestored(image);
+    const heldTasks = holdUnfinishedTasks(image, Date.now(), { keepsAgents: false });
     await replaceData(data, async (staging) => {
       // A rotation that was under way ends with the registry.
       staging.write('secrets.json', retireSecret(secrets));
@@ -115,7 +118,7 @@ export function restoreBackup(
         mode: 0o600,
       });
     });
-    return image.zxid;
+    return { zxid: image.zxid, heldTasks };
   });
 }
 

@@ -171,7 +171,7 @@ async function backUpAndRestore({ cluster, host }: Context) {
   const beforeMs = Date.now();
   await host.runOk(`rm -f ${file} && mesozoo backup save ${args}`);
   try {
-    // An agent would run the waiting tasks a second time.
+    // An agent would run the services and schedules a second time.
     await spare.runOk(
       `rm -rf ${DATA} && mesozoo backup restore ${args} --coords 1 && ${UP} --agents 0`,
     );

@@ -39,7 +39,10 @@ export function resumeAttempt(
   atMs: number,
 ): void {
   if (task.chart.state === 'TASK_KILLING') killLaunches(host, task);
-  const message = 'the new leading master has no valid record of its launch';
+  const message =
+    task.holdCause === 'restore'
+      ? 'the cluster was restored from a backup'
+      : 'the new leading master has no valid record of its launch';
   const fields = { state: 'TASK_LOST', reason: 'REASON_TASK_UNKNOWN', message } as const;
   for (const launched of listLaunched(task))
     if (!host.isActive(launched.attemptId))

@@ -64,6 +64,7 @@ import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
 import { encodeTaskState, type StateEncoder } from './model/task-codec.ts';
 import { assertStateConsistent } from './model/task-consistency.ts';
+import { HeldTasks } from './queries/held-tasks.ts';
 import { TaskRecovery } from './recovery.ts';
 import { SearchService } from './search/search-service.ts';
 import { ArchivedTasks } from './store/archived-tasks.ts';
@@ -98,6 +99,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   private readonly secondTries: SecondTries;
   private readonly reservationHolders: ReservationHolders;
   private readonly imageTasks: ImageTasks;
+  private readonly heldTasks = new HeldTasks();
   private readonly recovery: TaskRecovery;
   readonly uses: UseTracker;
   readonly archiver: Archiver;
@@ -129,6 +131,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.subjects = createSubjects(deps.cluster);
     this.requests = new ResourceRequests(deps.launches, clock);
     taskStore.changeListeners.push((task) => this.requests.lostTasks.onTaskChanged(task));
+    taskStore.changeListeners.push((task) => this.heldTasks.onTaskChanged(task));
     this.imageTasks = new ImageTasks(deps.serviceHost);
     taskStore.changeListeners.push((task) => this.imageTasks.onTaskChanged(task));
     this.ends = new EndSequence(deps, taskStore);
@@ -379,6 +382,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   *listProblems() {
     yield* this.health.listProblems();
     yield* this.requests.lostTasks.listProblems();
+    yield* this.heldTasks.listProblems();
     yield* this.taskStore.liveLimit.listProblems();
     yield* this.schedules.listProblems(this.getHolder);
     yield* this.services.listProblems(this.getHolder);

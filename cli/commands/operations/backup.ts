@@ -4,6 +4,7 @@ import { accessSync, constants, mkdirSync, rmSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { formatReleaseCommand } from '#protocol/tasks/hold-causes.ts';
 import { type Manifest, readBackup } from '#supervisor/backup/backup-file.ts';
 import { ComposeVolumes, resolveClusterData } from '#supervisor/backup/compose-volumes.ts';
 import { withFileErrors } from '#supervisor/backup/file-errors.ts';
@@ -92,7 +93,7 @@ Examples:
     .action(async (file: string, options: Options & { coords: string }) => {
       const { coords } = parseUpOptions({ coords: options.coords });
       const [data, content] = [resolveClusterData(options, platform.env), readBackup(file)];
-      const zxid = await restoreBackup(
+      const { zxid, heldTasks } = await restoreBackup(
         data,
         content,
         chooseSecrets(data, content, options),
@@ -100,12 +101,12 @@ Examples:
       );
       const start =
         data instanceof ComposeVolumes
-          ? '"docker compose up --detach --wait"; add "master-1 master-2"'
-          : `"mesozoo up --data ${formatPath(data.path)}"; add "--agents 0"`;
+          ? 'docker compose up --detach --wait'
+          : `mesozoo up --data ${formatPath(data.path)}`;
       const text = `restored the state of ${formatLocalTime(content.manifest.createdAtMs)}
-Services, schedules and the tasks that were waiting then will run, even if they have run since.
-Start the cluster with ${start} to look first.`;
-      print(platform, options, text, { data: data.path, coords, zxid });
+${heldTasks} unfinished ${heldTasks === 1 ? 'task is' : 'tasks are'} held, and so are overdue runs of schedules, because they may have run since.
+Start the cluster with "${start}". Then "mesozoo ps" lists them, and "${formatReleaseCommand('restore')}" lets them run.`;
+      print(platform, options, text, { data: data.path, coords, zxid, heldTasks });
     });
 
   add('schedule [dir]', 'let this host save backups regularly, or show its schedule')

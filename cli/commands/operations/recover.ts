@@ -1,5 +1,7 @@
 /** `mesozoo recover`: rebuilds a quorum from the coords of this host. */
+
 import type { Command } from 'commander';
+import { formatReleaseCommand } from '#protocol/tasks/hold-causes.ts';
 import { ComposeVolumes, resolveClusterData } from '#supervisor/backup/compose-volumes.ts';
 import { type RecoveryPlan, recoverQuorum } from '#supervisor/backup/recover.ts';
 import { formatPath } from '#supervisor/core/paths.ts';
@@ -47,7 +49,7 @@ Examples:
 }
 
 function formatPlan(plan: RecoveryPlan): string {
-  const { source, unreadableSlots, removedHosts } = plan;
+  const { source, unreadableSlots, removedHosts, heldTasks } = plan;
   return [
     `Coord ${source} has the newest data on this host: ${plan.znodes} znodes at commit index ${plan.commitIndex} and zxid ${plan.zxid}, last written ${formatLocalTime(plan.lastWriteAtMs)}.`,
     `  - Writes that had not reached coord ${source} are lost, even if they were acknowledged.`,
@@ -57,6 +59,8 @@ function formatPlan(plan: RecoveryPlan): string {
       '  - The task history and the secrets of tasks are lost, unless you copy master-1/ from a host with a master into this data directory.',
     '  - All sessions end, with their ephemeral znodes and locks.',
     `  - New coords (${plan.newCoords.join(', ')}) replace the old ones (${plan.oldCoords.join(', ')}).`,
+    heldTasks > 0 &&
+      `  - ${heldTasks} unfinished ${heldTasks === 1 ? 'task is' : 'tasks are'} held, unless still running, because the lost writes may have started them. "${formatReleaseCommand('restore')}" lets them run.`,
     removedHosts.length > 0 &&
       `  - These hosts are removed, and must join again: ${removedHosts.join(', ')}. Make sure that they are stopped.`,
   ]

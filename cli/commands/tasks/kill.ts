@@ -38,5 +38,8 @@ export function addRelease(program: Command, deps: CommandDeps): void {
   addTaskAction(program, deps, {
     name: 'release',
     description: 'allow held tasks to start',
-  }).addHelpText('after', '\nExamples:\n  mesozoo release report\n  mesozoo release --all');
+  }).addHelpText(
+    'after',
+    '\nExamples:\n  mesozoo release report\n  mesozoo release --cause restore\n  mesozoo release --all',
+  );
 }

@@ -7,6 +7,7 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { formatHealth } from '#protocol/tasks/check-results.ts';
+import { holdCauseTexts } from '#protocol/tasks/hold-causes.ts';
 import { isFinal, type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import type { TaskField, TaskView, TaskWith, Used } from '#protocol/tasks/task-views.ts';
 import { formatExpectedStart } from '#protocol/tasks/text/format-explanation.ts';
@@ -65,6 +66,7 @@ const FIELDS = [
   'exitCode',
   'signal',
   'memoryKill',
+  'holdCause',
   'attempt',
   'attempts',
   'array',
@@ -279,8 +281,9 @@ function listColumns(
   ];
 }
 
-/** Why the task ended, or else the progress of an array, or else its expected start or how it runs. */
+/** Why the task is held or has ended, or else an array's progress, its expected start or how it runs. */
 function formatDetails(task: Row, nowMs: number): string | undefined {
+  if (task.holdCause !== undefined) return `held: ${holdCauseTexts[task.holdCause]}`;
   const hasDetails = task.attempt || task.array || task.expectedStartMs || isFinal(task.state);
   if (!hasDetails) return undefined;
   const health = isFinal(task.state) ? undefined : formatHealth(task.attempt);

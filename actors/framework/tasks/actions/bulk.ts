@@ -76,16 +76,16 @@ export function scopeToCaller(caller: Caller, request: BulkRequest): BulkRequest
 function applyAction(deps: BulkDeps, task: Task, request: BulkRequest): Task {
   if (request.do === 'kill') return killTask(deps, task, request.graceSeconds);
   if (request.do === 'change') return changeTaskAs(deps, task, request.changes!);
-  return request.do === 'hold' ? holdTask(deps, task) : releaseTask(deps, task);
+  return request.do === 'hold' ? holdTask(deps, task) : releaseTask(deps, task, request.cause);
 }
 
 /**
  * Targets for which `act` throws (for example, holding a running task) are skipped and counted in
- * the reply. The tasks of services are spared, unless the request names them, or kills
+ * the reply. The tasks of services are spared, unless the request names them or a cause, or kills
  * one-off commands.
  */
 export function* actOnEach<One extends Target>(
-  { numbers, do: action }: BulkRequest,
+  { numbers, cause, do: action }: BulkRequest,
   targets: readonly One[],
   act: (target: One) => string,
 ): Steps<TaskReplies['bulk']> {
@@ -96,7 +96,7 @@ export function* actOnEach<One extends Target>(
   for (const target of targets) {
     const { request } = target.task;
     const isWanted =
-      numbers !== undefined || (action === 'kill' && request.labels?.[ONE_OFF_LABEL]);
+      (numbers ?? cause) !== undefined || (action === 'kill' && request.labels?.[ONE_OFF_LABEL]);
     const service = isWanted ? undefined : findServiceName(request);
     if (service !== undefined) {
       spared.add(service);

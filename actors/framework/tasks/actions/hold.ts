@@ -6,6 +6,7 @@
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { HoldCause } from '#protocol/tasks/hold-causes.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
@@ -26,15 +27,16 @@ export function holdTask(deps: HoldDeps, task: Task, ownerMayRelease = false): T
   requireNotEnded(task);
   if (task.array === undefined) setHeld(deps, task, true);
   else lifecycle.arrays.hold(task, true, (element) => holdTask(deps, element, ownerMayRelease));
+  clearCause(deps, task);
   if (caller.name !== task.owner) setHeldBy(deps, task, ownerMayRelease ? undefined : caller.name);
   return task;
 }
 
 /**
- * Idempotent. Elements of an array that the caller may not release stay held. Throws TASK_ENDED, or
- * NOT_ALLOWED if only a manager's hold is left to release.
+ * Idempotent. Elements of an array stay held if the caller may not release them, or if they lack
+ * the given `cause`. Throws TASK_ENDED, or NOT_ALLOWED if only a manager's hold is left to release.
  */
-export function releaseTask(deps: HoldDeps, task: Task): Task {
+export function releaseTask(deps: HoldDeps, task: Task, cause?: HoldCause): Task {
   const { caller, lifecycle } = deps;
   const mayRelease = ({ heldBy, request }: Task) =>
     heldBy === undefined || caller.may('manage', request.queue);
@@ -51,10 +53,12 @@ export function releaseTask(deps: HoldDeps, task: Task): Task {
     );
   }
   setHeldBy(deps, task, undefined);
+  clearCause(deps, task);
   if (task.array === undefined) setHeld(deps, task, false);
   else
     lifecycle.arrays.hold(task, false, (element) => {
-      if (mayRelease(element)) releaseTask(deps, element);
+      const isSelected = cause === undefined || element.holdCause === cause;
+      if (isSelected && mayRelease(element)) releaseTask(deps, element);
     });
   return task;
 }
@@ -72,6 +76,13 @@ function setHeld({ clock, lifecycle }: HoldDeps, task: Task, isHeld: boolean): v
       `task ${task.id} is already running: only waiting tasks can be held`,
     );
   lifecycle.send(task, event, { atMs: clock.wallMs() });
+}
+
+/** A user has decided about the task, so any hold that remains is that user's. */
+function clearCause({ taskStore }: HoldDeps, task: Task): void {
+  if (task.holdCause === undefined) return;
+  task.holdCause = undefined;
+  taskStore.changed(task, task.chart.state);
 }
 
 function setHeldBy({ taskStore }: HoldDeps, task: Task, manager: string | undefined): void {

@@ -45,7 +45,7 @@ import { addExpectedStart } from '../queries/expected-start.ts';
 import { explainTask } from '../queries/explain.ts';
 import { listTasks } from '../queries/list.ts';
 import { createProjection } from '../queries/projection.ts';
-import { applyToMatches, retryMatches } from '../search/bulk-actions.ts';
+import { applyToHeld, applyToMatches, retryMatches } from '../search/bulk-actions.ts';
 import { translateFilter } from '../search/query.ts';
 import { findTask } from '../store/task-store.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
@@ -237,13 +237,15 @@ export function createTaskHandlers(
         const request = scopeToCaller(caller, body);
         admission.authorizeMove(caller, request.changes?.queue);
         const { scans, searches } = framework;
-        const { search } = request;
+        const { search, cause } = request;
         const query =
           search === undefined ? translateFilter(request) : searches.parse(search, caller.name);
         if (request.do !== 'retry') {
           const bulkDeps = { ...actionDeps, slicer: deps.slicer, caller };
           return scans.answer(
-            applyToMatches(bulkDeps, request, query, respond),
+            cause === undefined
+              ? applyToMatches(bulkDeps, request, query, respond)
+              : applyToHeld(bulkDeps, request, cause, query, respond),
             () => undefined,
             refuse,
           );

@@ -49,9 +49,11 @@ export function buildRun(
   const ids = listTaskIds(schedule);
   const getId = (other: string) => ids[tasks.findIndex(({ request }) => request.name === other)]!;
   const variables = { MESOZOO_SCHEDULE: name, MESOZOO_DUE_AT: new Date(dueAtMs).toISOString() };
+  const mayHaveRun = dueAtMs <= (schedule.progress.restoredAtMs ?? -1);
   return tasks.map(({ request, dependsOn = [], ...rest }, at) => ({
     ...rest,
     owner,
+    holdCause: mayHaveRun ? 'restore' : undefined,
     request: {
       ...request,
       env: { ...request.env, ...variables },

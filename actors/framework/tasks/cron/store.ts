@@ -44,7 +44,10 @@ export type Progress = Pick<
   | 'lastSuccess'
   | 'failure'
   | 'overdueAtMs'
->;
+> & {
+  /** The time of the last restore. A run that was due by then may have taken place, and is held. */
+  readonly restoredAtMs?: number | undefined;
+};
 
 export interface Schedule {
   /** The stored name, which includes the owner. */

@@ -15,7 +15,8 @@ export function toScheduleView(
   live: Task | undefined,
   caller: Caller,
 ): ScheduleView {
-  const { definition, progress } = schedule;
+  const { definition } = schedule;
+  const { restoredAtMs, ...progress } = schedule.progress;
   const { name, owner } = parseQualifiedName(schedule.name);
   const { submission, others, ...when } = definition;
   const tasks = listScheduledTasks(definition);

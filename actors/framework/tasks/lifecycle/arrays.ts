@@ -113,6 +113,7 @@ export class ArrayController {
     const { array, position } = task.element!;
     if (array.array!.held && !task.chart.context.held) {
       task.heldBy = array.heldBy;
+      task.holdCause = array.holdCause;
       lifecycle.send(task, 'HELD', { atMs: clock.wallMs() });
     }
     if (array.changed === undefined) return;
@@ -353,6 +354,7 @@ export class ArrayController {
       element: { array, position, isEarly },
       chart: createTaskChart(request.retry.attempts, array.array!.held),
       heldBy: array.heldBy,
+      holdCause: array.holdCause,
       attempts: 0,
       history: [],
       openDependencies: 0,

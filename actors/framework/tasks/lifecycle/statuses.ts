@@ -35,10 +35,12 @@ const eventsByState: Readonly<Partial<Record<TaskState, TaskEventType>>> = {
 };
 
 export function toTaskEvent(
-  { request }: Task,
+  { request, holdCause }: Task,
   { state, reason, exit_code: exitCode }: TaskStatus,
 ): TaskEventType {
   const mayRequeue = request.requeue !== false;
+  // The attempt's result was lost with the restore. The task is held, whatever retries it has.
+  if (state === 'TASK_LOST' && holdCause !== undefined) return 'AGENT_LOST';
   if (state === 'TASK_FAILED' && isNonRetryable(request, exitCode))
     return 'ATTEMPT_FAILED_PERMANENTLY';
   const isRejected = reason !== undefined && refusalReasons.includes(reason);

@@ -116,6 +116,8 @@ export class TaskLifecycle implements TaskTransitions {
     const before = task.chart;
     const { next, actions } = taskChart.advance(before, event);
     task.chart = next;
+    // An end leaves nothing to hold, and a user who requeues the task wants it to run again.
+    if (next.isFinal || event === 'REQUEUE_REQUESTED') task.holdCause = undefined;
     // A restart ends the leases of the tasks that are bound to this one's attempt, so it counts
     // only if an attempt has run. A rejected launch has not. Nor has a prefetched attempt, which
     // waited on its agent behind other short tasks, and was taken back.
@@ -135,8 +137,9 @@ export class TaskLifecycle implements TaskTransitions {
     if (next.value !== 'blocked') this.dependencies.unpin(task);
     if (event === 'LAUNCHED') this.dependencies.markEnded(task);
     for (const action of actions) this.runAction(action, task);
-    if (before.isActive && describeRequeueLimit(task) !== undefined)
-      this.holdAtLimit(task, details);
+    const waitsAgain = before.isActive && !next.isActive;
+    if (waitsAgain && (task.holdCause ?? describeRequeueLimit(task)) !== undefined)
+      this.holdAfterAttempt(task, details);
     // A held element would occupy one of its array's `atOnce` slots. Parking frees the slot.
     if (task.element !== undefined && next.context.held && !next.isActive && !next.isFinal) {
       this.arrays.park(task);
@@ -313,7 +316,7 @@ export class TaskLifecycle implements TaskTransitions {
     else if (task.requeues !== undefined) task.requeues.rejections = undefined;
   }
 
-  private holdAtLimit(task: Task, details: TransitionDetails): void {
+  private holdAfterAttempt(task: Task, details: TransitionDetails): void {
     // The task may be held already, by `scontrol requeuehold`.
     if (!task.chart.context.held) this.send(task, 'HELD', details);
     if (task.chart.value === 'retrying') this.send(task, 'RETRY_DUE', details);

@@ -1,6 +1,7 @@
 /** A submitted request with its encrypted payload: the environment, files and webhook URL. */
 
 import type { AgentId } from '#protocol/core/ids.ts';
+import type { HoldCause } from '#protocol/tasks/hold-causes.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { PayloadView } from '#protocol/tasks/task-views.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
@@ -37,6 +38,8 @@ export interface Submission extends SealedRequest {
   readonly usesReserve?: boolean;
   readonly owner: string;
   readonly trace?: TraceContext | undefined;
+  /** The task starts held, because its work may have been done already. */
+  readonly holdCause?: HoldCause | undefined;
   /** For a retry: see `Task.priorityMax`. */
   readonly priorityMax?: number | undefined;
   /** For the retry of an array: the inherited artifact locations. */

@@ -122,7 +122,7 @@ function isInitial(
   );
 }
 
-function buildInitialState(node: TaskNode, { retry }: TaskRequest): TaskStateNode {
+export function buildInitialState(node: TaskNode, { retry }: TaskRequest): TaskStateNode {
   return {
     state: 'TASK_QUEUED',
     chart: { value: 'queued', attemptsLeft: retry.attempts },
@@ -146,6 +146,7 @@ export function toStateNode(task: Task): TaskStateNode {
     leaseEnd: task.leaseEnd,
     changes: task.changed?.changes,
     heldBy: task.heldBy,
+    holdCause: task.holdCause,
     directoryAgents: task.directoryMarker === undefined ? undefined : task.directoryAgents,
     priorityMax: task.priorityMax,
     attempt: task.attempt,
@@ -224,6 +225,7 @@ export function restoreTask(
     holderRestarts: stored.holderRestarts,
     leaseEnd: stored.leaseEnd,
     heldBy: stored.heldBy,
+    holdCause: stored.holdCause,
     priorityMax: stored.priorityMax,
     attempt: stored.attempt,
     earlier: stored.earlier,

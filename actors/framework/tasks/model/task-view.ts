@@ -5,7 +5,7 @@ import { toArrayView } from './array-progress.ts';
 import { toAttemptView } from './earlier-attempts.ts';
 import { findRequeue } from './requeues.ts';
 import { toPayloadView } from './submission.ts';
-import { getSubmittedTask, type Task } from './task.ts';
+import { getHoldCause, getSubmittedTask, type Task } from './task.ts';
 
 /** Uses no spread, which makes building the object several times slower. */
 export function toTaskView(task: Task): TaskView {
@@ -25,6 +25,7 @@ export function toTaskView(task: Task): TaskView {
     held: (chart.context.held && !chart.isFinal && !task.array) || undefined,
     killRequested: (chart.value === 'lost' && chart.context.killRequested) || undefined,
     heldBy: task.heldBy,
+    holdCause: getHoldCause(task),
     payload: task.payload && toPayloadView(task.payload),
     notification:
       task.payload?.notify === undefined && !task.isCompacted ? undefined : notification,

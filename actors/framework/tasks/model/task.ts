@@ -4,6 +4,7 @@ import type { LaunchRecord, UnannouncedLoss } from '#actors/client/system/launch
 import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Spent } from '#protocol/tasks/history-api.ts';
+import type { HoldCause } from '#protocol/tasks/hold-causes.ts';
 import type { NotificationView } from '#protocol/tasks/task-completion.ts';
 import type { TaskChanges, TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskReason, TaskState } from '#protocol/tasks/task-states.ts';
@@ -49,6 +50,11 @@ export interface Attempt extends AttemptView {
 export interface StoredTaskFields {
   /** The operator or role manager who holds the task. Unset for a hold that the owner may release. */
   heldBy?: string | undefined;
+  /**
+   * Set if the cluster has placed the hold, and then `heldBy` is unset. An active task with a cause
+   * is not held yet, but will be if it waits again. Release 1.4 drops the cause and keeps the hold.
+   */
+  holdCause?: HoldCause | undefined;
   /** The highest priority that the owner may set, if a manager has decided it. The default is 0. */
   priorityMax?: number | undefined;
   attempts: number;
@@ -146,6 +152,11 @@ export interface Task extends StoredTaskFields {
   pins: number;
   /** Read from a record of the history that no longer has the script, environment and files. */
   isCompacted?: true | undefined;
+}
+
+/** Returns why the cluster holds the task or array at the moment, if it does. */
+export function getHoldCause({ holdCause, array, chart }: Task): HoldCause | undefined {
+  return array !== undefined || !chart.isActive ? holdCause : undefined;
 }
 
 /** Returns the kill grace period of the task's current attempt. */

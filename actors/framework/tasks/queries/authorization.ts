@@ -63,6 +63,7 @@ export function toAuthorizedView(caller: Caller, task: Task): TaskView {
     array,
     held,
     heldBy,
+    holdCause: view.holdCause,
     killRequested: view.killRequested,
     redacted: true,
     request: redactRequest(view.request),

@@ -5,6 +5,7 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { Requirement } from '#protocol/resources/constraints.ts';
+import { holdCauseTexts } from '#protocol/tasks/hold-causes.ts';
 import { containerConstraints } from '#protocol/tasks/spec/container-request.ts';
 import { markerFilePattern } from '#protocol/tasks/spec/task-info.ts';
 import type { ExplainReply } from '#protocol/tasks/task-views.ts';
@@ -17,7 +18,7 @@ import { toArrayView } from '../model/array-progress.ts';
 import { formatChecks } from '../model/checks.ts';
 import { describeRequeueLimit, findRequeue } from '../model/requeues.ts';
 import { hasBorrowed } from '../model/revocable.ts';
-import { getSubmittedTask, isNonRetryable, type Task } from '../model/task.ts';
+import { getHoldCause, getSubmittedTask, isNonRetryable, type Task } from '../model/task.ts';
 import { createRunnableFilter, summarizeDependencies } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { mayControlTask } from './authorization.ts';
@@ -246,6 +247,9 @@ function explainState(deps: ExplainDeps, task: Task): Explanation {
   const mayControl = mayControlTask(deps.caller, task);
   const where =
     attempt && `attempt ${task.attempts} on agent ${attempt.agentId} (${attempt.hostname})`;
+  // The hold comes before a dependency or a begin time, because the owner does not expect it.
+  if (getHoldCause(task) !== undefined)
+    return { summary: describeHold(task), waitingFor: 'release' };
   switch (task.chart.value) {
     case 'blocked':
       return explainBlocked(deps, task);
@@ -322,9 +326,11 @@ function describeBackoff({ request }: Task): string {
 }
 
 export function describeHold(task: Task): string {
-  const { heldBy } = task;
+  const { heldBy, holdCause } = task;
   const limit = describeRequeueLimit(task);
   const number = formatTaskNumber({ taskId: task.id, number: task.order });
+  if (holdCause !== undefined)
+    return `it is held, because it ${holdCauseTexts[holdCause]}; "mesozoo release ${number}" lets it run`;
   if (limit !== undefined && heldBy === undefined)
     return `it is held, because ${limit}; "mesozoo release ${number}" tries it again`;
   return heldBy === undefined

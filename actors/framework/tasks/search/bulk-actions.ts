@@ -7,6 +7,7 @@ import { forEachInSteps } from '#actors/core/time-slicer.ts';
 import type { Columns } from '#actors/ports/history-store.ts';
 import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
+import type { HoldCause } from '#protocol/tasks/hold-causes.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import { applyToTargets, type BulkDeps, type BulkRequest, type Target } from '../actions/bulk.ts';
@@ -18,7 +19,7 @@ import {
   validateRetryCount,
 } from '../actions/retry.ts';
 import { countUncreated, toArrayView } from '../model/array-progress.ts';
-import type { Task } from '../model/task.ts';
+import { getHoldCause, getSubmittedTask, type Task } from '../model/task.ts';
 import { requireControl } from '../queries/authorization.ts';
 import { toColumns } from '../store/filter.ts';
 import { findTask } from '../store/task-store.ts';
@@ -79,6 +80,34 @@ export function* applyToMatches(
 }
 
 /**
+ * Acts on the tasks that the cluster holds for this cause. The filter applies to an array as a
+ * whole, which counts as one task.
+ */
+export function* applyToHeld(
+  deps: BulkDeps,
+  request: BulkRequest,
+  cause: HoldCause,
+  query: Query,
+  respond: Respond,
+): Steps<void> {
+  const counted = new Set<Task>();
+  const targets: Target[] = [];
+  yield* deps.taskStore.scan((task) => {
+    if (getHoldCause(task) !== cause) return;
+    const submitted = getSubmittedTask(task);
+    // The action on a held array reaches its elements.
+    if (task !== submitted && submitted.holdCause === cause) return;
+    if (query.states?.has(task.chart.state) === false || !query.matches(toColumns(submitted)))
+      return;
+    targets.push({ task, count: counted.has(submitted) ? 0 : 1 });
+    counted.add(submitted);
+  });
+  // As in `applyToMatches`, dependents are killed first.
+  if (request.do === 'kill') targets.sort((a, b) => b.task.order - a.task.order);
+  applyToTargets(deps, request, targets, respond);
+}
+
+/**
  * Targets the array itself if all its applicable elements match, so that the action also covers
  * elements not yet created.
  */
@@ -111,8 +140,9 @@ function isApplicable(action: BulkRequest['do'], task: Task, caller: Caller): bo
   return action === 'release' ? chart.context.held : true;
 }
 
-/** A manager's hold also applies to a task that its owner already holds. */
-function addsHold(caller: Caller, { array, chart, owner, heldBy }: Task): boolean {
+/** A user's hold replaces that of the cluster, and a manager's hold that of the owner. */
+function addsHold(caller: Caller, { array, chart, owner, heldBy, holdCause }: Task): boolean {
+  if (holdCause !== undefined) return true;
   return !(array?.held ?? chart.context.held) || (caller.name !== owner && heldBy === undefined);
 }
 

@@ -48,6 +48,7 @@ export function submitTask(
     priorityMax,
     trace,
     usesReserve,
+    holdCause,
   }: Submission,
   caller?: Caller,
 ): Task {
@@ -76,6 +77,7 @@ export function submitTask(
   taskStore.liveLimit.requireRoom(owner, request, usesReserve);
   const atMs = clock.wallMs();
   validateTimes(request, atMs);
+  const held = request.held === true || holdCause !== undefined;
   const task: Task = {
     id,
     owner,
@@ -83,15 +85,15 @@ export function submitTask(
     submittedAtMs: atMs,
     request,
     priorityMax,
+    // A hold that the owner has asked for is not released with those of the cluster.
+    holdCause: request.held ? undefined : holdCause,
     payload,
     trace,
     directoryAgents,
     directoryMarker,
     // For an array, the retry limit applies to each element.
-    chart: request.array
-      ? createTaskChart(1)
-      : createTaskChart(request.retry.attempts, request.held),
-    array: request.array && new ArrayProgress(request),
+    chart: request.array ? createTaskChart(1) : createTaskChart(request.retry.attempts, held),
+    array: request.array && new ArrayProgress({ ...request, held }),
     attempts: 0,
     history: [],
     requestState: undefined,

@@ -121,6 +121,7 @@ class Task(TypedDict, total=False):
     held: bool
     heldBy: str
     history: Required[list[HistoryEntry]]
+    holdCause: Literal["repeat", "restore"]
     killedAfterSeconds: float
     killRequested: bool
     memoryKill: str
