@@ -78,7 +78,7 @@ import { PendingLaunch } from './pending-launch.ts';
 import { probe } from './probe.ts';
 import { type HostContext, ProcessTree } from './process-tree.ts';
 
-const TOUCH_INTERVAL_MS = 60_000;
+const TEMPORARY_CHECK_MS = 5_000;
 
 type Launched = ProcessIdentity | LaunchFailure;
 
@@ -112,9 +112,14 @@ export class LinuxProcesses implements Processes {
   private readonly trees = new Map<string, ProcessTree>();
   /** Maps each exec command to the sandbox of the task in which it runs. */
   private readonly execCommands = new Map<ExecProcess, string>();
-  private readonly touchTimer = setInterval(() => {
-    for (const { started } of this.trees.values()) this.temporary.touch(started.run);
-  }, TOUCH_INTERVAL_MS).unref();
+  /** The runs whose link to TMPDIR was restored, perhaps just after their wrapper had removed it. */
+  private readonly relinked = new Set<string>();
+  private readonly temporaryTimer = setInterval(() => {
+    for (const { started } of this.trees.values()) {
+      if (this.temporary.restoreLink(started.run)) this.relinked.add(started.run);
+      this.temporary.protect(started.run);
+    }
+  }, TEMPORARY_CHECK_MS).unref();
 
   /**
    * All sandboxes are stored under `root`, which is created if missing. Without `cgroups`, no
@@ -204,9 +209,10 @@ export class LinuxProcesses implements Processes {
       this.hostContext.cgroups?.release(sandbox);
       this.trees.delete(getIdentityKey(started.identity));
       for (const [command, host] of this.execCommands) if (host === sandbox) command.destroy();
-      // The wrapper normally removes the temporary directory, but this one has ended without a
+      // The wrapper normally removes the temporary directory, but not if it has ended without a
       // record.
-      if (end.kind === 'vanished') this.temporary.remove(started.run);
+      if (this.relinked.delete(started.run) || end.kind === 'vanished')
+        this.temporary.remove(started.run);
       ended(end);
     };
     // An earlier agent process has launched the command, so no wrapper will report its exit to us.
@@ -321,7 +327,7 @@ export class LinuxProcesses implements Processes {
 
   /** Stops watching; the commands keep running. */
   close(): void {
-    clearInterval(this.touchTimer);
+    clearInterval(this.temporaryTimer);
     this.adopted.stop();
     for (const tree of this.trees.values()) tree.close();
     this.wrappers.close();
@@ -423,6 +429,7 @@ export class LinuxProcesses implements Processes {
       started: (record) => {
         const tree = this.getProcessTree(parseStarted(run, record));
         child = { tree };
+        this.temporary.protect(run);
         this.autogroups.add(tree);
         this.children.set(sandbox, child);
         done(tree.started.identity);

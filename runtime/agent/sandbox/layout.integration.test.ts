@@ -1,11 +1,21 @@
 /** Tests the compact layout, and its coexistence with the full one, with real wrappers. */
 import { execFileSync } from 'node:child_process';
-import { chmodSync, existsSync, globSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  globSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  unlinkSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
 import { silentLog } from '#actors/testing/silent-log.ts';
+import { DAY_MS } from '#protocol/tasks/history-api.ts';
 import { buildWrapperRequest } from '../processes/launch-request.ts';
 import { LinuxProcesses } from '../processes/processes.ts';
 import { OutputRotator } from '../rotation/rotation.ts';
@@ -154,4 +164,28 @@ test('a TMPDIR that a crash of the host has left is removed with its sandbox', a
   mkdirSync(`${root}/.tmp/a.1/large`, { recursive: true });
   processes.removeSandbox('a.1');
   expect(globSync('.tmp/*', { cwd: root })).toEqual([]);
+});
+
+test('the link to TMPDIR is too young for any cleaner, and returns if it is deleted', async () => {
+  const sandbox = `${LONG}.1`;
+  const identity = await start(sandbox, `echo "$TMPDIR"; ${AWAIT_GO}; mktemp`);
+  await expect.poll(() => read(sandbox), POLL).toContain('\n');
+  const link = read(sandbox).trim();
+  expect(lstatSync(link).mtimeMs).toBeGreaterThan(Date.now() + 100 * DAY_MS);
+  unlinkSync(link);
+  await expect.poll(() => existsSync(link), POLL).toBe(true);
+  go(sandbox);
+  expect(await watch(sandbox, identity)).toMatchObject({ exitCode: 0 });
+  await expect.poll(() => lstatSync(link, { throwIfNoEntry: false }), POLL).toBeUndefined();
+});
+
+test('a TMPDIR in /tmp has the lock for which systemd-tmpfiles skips a directory', async () => {
+  processes.close();
+  const inTmp = mkdtempSync('/tmp/mesozoo-layout-');
+  onTestFinished(() => rmSync(inTmp, { recursive: true, force: true, maxRetries: 5 }));
+  processes = new LinuxProcesses(inTmp, silentLog);
+  const tryLock = 'open my $it, "<", $ENV{TMPDIR} or die; print flock($it, 6) ? "free" : "locked"';
+  expect(await run('a.1', `perl -e '${tryLock}'`, { env: { PATH: process.env.PATH! } })).toBe(
+    'locked',
+  );
 });

@@ -1,6 +1,6 @@
 /** Chooses a command's TMPDIR. The wrapper creates it, and removes it after the exit. */
 import { hash, randomUUID } from 'node:crypto';
-import { existsSync, lstatSync, lutimesSync } from 'node:fs';
+import { existsSync, lstatSync, lutimesSync, symlinkSync } from 'node:fs';
 import { loadLocalSecret } from '../../auth/secrets-file.ts';
 import { tryRead } from '../../basics/try-read.ts';
 import { findClosedAncestor } from '../../storage/traversable.ts';
@@ -12,6 +12,7 @@ import { getTemporaryOfRun } from './layout.ts';
  * appends 46, Python 32.
  */
 const PATH_BYTES_MAX = 60;
+const PROTECTED_MS = 365 * 24 * 3_600_000;
 
 export interface TemporaryDirectory {
   readonly directory: string;
@@ -51,12 +52,25 @@ export class TemporaryDirectories {
     return directory === undefined ? undefined : { directory };
   }
 
-  /** systemd-tmpfiles removes what has not been used in /tmp for ten days, and a task may run longer. */
-  touch(run: string): void {
-    tryRead(() => lutimesSync(this.getExternalPath(run), new Date(), new Date()));
+  /**
+   * Cleaners of /tmp, such as systemd-tmpfiles, remove what is older than some days, and a task may
+   * run longer. With a time in the future, the entry stays even while the agent is down. The wrapper
+   * protects the content of a directory there.
+   */
+  protect(run: string): void {
+    const until = new Date(Date.now() + PROTECTED_MS);
+    tryRead(() => lutimesSync(this.getExternalPath(run), until, until));
   }
 
-  /** Cleans up after a wrapper that was killed. */
+  /** Creates the link of a running command again if something has removed it. Returns whether it did. */
+  restoreLink(run: string): boolean {
+    const { directory, link } = this.choose(run, false);
+    if (link === undefined || existsSync(link) || !existsSync(directory)) return false;
+    tryRead(() => symlinkSync(directory, link));
+    return true;
+  }
+
+  /** Cleans up what a wrapper has not removed. */
   remove(run: string): void {
     const left = [getTemporaryOfRun(run), this.getExternalPath(run)].filter((path) =>
       lstatSync(path, { throwIfNoEntry: false }),

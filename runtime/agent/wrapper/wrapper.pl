@@ -32,14 +32,14 @@ my @FIELDS = read_file("$HERE/request-fields.json") =~ /^ *"(\w+)":/mg or die "r
 my ($AGENT_PATH) = map {/^PATH=(.*)/s} @numbers;
 
 my ($ENOENT, $ENOSPC, $TIOCSCTTY, $PR_SET_CHILD_SUBREAPER, $WNOHANG, $SIG_SETMASK) = (2, 28, 0x540E, 36, 1, 2);
-my ($AT_FDCWD, $O_RDONLY, $O_WRONLY, $O_CLOEXEC) = (-100, 0, 1, 0x80000);
+my ($AT_FDCWD, $O_RDONLY, $O_WRONLY, $O_CLOEXEC, $LOCK_SH_NB) = (-100, 0, 1, 0x80000, 5);
 my @IGNORED = qw(HUP INT TERM QUIT USR1 USR2);
 my ($IGNORED_SET, $EMPTY_SET) = (pack('Q', 0x4A07), pack('Q', 0));
 # A brief command that follows another within this time may leave its cgroups to the next. A tick is 10 ms.
 my ($IDLE_SECONDS, $BRIEF_TICKS) = (0.5, 50);
 # A process that survives SIGKILL this long is blocked on a device or has changed its user.
 my $KILL_SECONDS = 5;
-my ($is_busy, $microseconds, $kib_max, @temporary);
+my ($is_busy, $microseconds, $kib_max, @temporary, $temporary_lock);
 
 $SIG{$_} = 'IGNORE' for @IGNORED;
 open our $agent, '+<&=', 3 or die "descriptor 3: $!\n";
@@ -142,6 +142,7 @@ sub start {
   my ($request) = @_;
   create_temporary($request);
   open_outputs($request);
+  lock_temporary();
   create_cgroups($request);
   my $pid = fork // die "failed to fork a process: $!\n";
   return $pid if $pid;
@@ -171,9 +172,17 @@ sub create_temporary {
   push @temporary, $link;
 }
 
+# systemd-tmpfiles deletes old files in /tmp, but skips a locked directory. Call this when the outputs are open, or the
+# directory would get their descriptor.
+sub lock_temporary {
+  return unless @temporary and $temporary[0] =~ m{^/tmp/};
+  flock $temporary_lock, $LOCK_SH_NB if open $temporary_lock, '<', $temporary[0];
+}
+
 # The command may have replaced its link with a directory.
 sub remove_temporary {
   my ($directory, @link) = splice @temporary or return;
+  undef $temporary_lock;
   my @replaced = grep { not unlink and lstat and -O _ } @link;
   my @left = grep { not rmdir } $directory, @replaced or return;
   # The command's variables must not affect a program that runs as the agent.
