@@ -5,33 +5,26 @@
 
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
-import { extensionKey, jobSecrets, schemaLocation } from '../tasks/job-file.ts';
+import {
+  extensionKey,
+  jobFiles,
+  jobSecrets,
+  localFile,
+  schemaLocation,
+} from '../tasks/job-file.ts';
 import { serviceSpec } from './service-spec.ts';
 import { serviceSchedules } from './spec/commands.ts';
 import { applicationName, serviceName } from './spec/names.ts';
 import { applicationNetworks } from './spec/networks.ts';
 import { applicationVolumes } from './spec/volumes.ts';
 
-const file = serviceSpec.shape.files
-  .unwrap()
-  .element.extend({ source: z.string().min(1).optional() })
-  .refine(
-    ({ data, dataBase64, source }) =>
-      [data, dataBase64, source].filter((one) => one !== undefined).length <= 1,
-    'give only one of data, dataBase64 and source',
-  );
+const file = localFile.safeExtend(serviceSpec.shape.files.unwrap().element.shape);
 
 /** Checks each field alone. `serviceSpec` checks their combination, once the values have been read. */
 export const serviceFields = z.strictObject({
   ...z.object(serviceSpec.shape).omit({ application: true }).shape,
   secrets: jobSecrets,
-  files: z
-    .array(file)
-    .max(limits.filesPerTask)
-    .optional()
-    .describe(
-      'Small files for the sandbox. Without `data` or `dataBase64`, the content is that of the local file `source` (default: `path`), relative to the service file',
-    ),
+  files: z.array(file).max(limits.filesPerTask).optional().describe(jobFiles.description!),
 });
 
 /** The top-level fields that both forms have. */

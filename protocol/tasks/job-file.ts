@@ -29,6 +29,24 @@ export const jobSecrets = z
     "As for --secret: `NAME` reads the submitter's environment variable, `NAME=@FILE` reads a file, and `NAME=secret:shop/db-password` names a secret of `mesozoo secret`",
   );
 
+/** An entry of `files` in a job file or a service file. The command line reads a missing content. */
+export const localFile = submitRequest.shape.files
+  .unwrap()
+  .element.extend({ source: z.string().min(1).optional() })
+  .refine(
+    ({ data, dataBase64, source }) =>
+      [data, dataBase64, source].filter((one) => one !== undefined).length <= 1,
+    'give only one of data, dataBase64 and source',
+  );
+
+export const jobFiles = z
+  .array(localFile)
+  .max(limits.filesPerTask)
+  .optional()
+  .describe(
+    'Small files for the sandbox. Without `data` or `dataBase64`, the content is that of the local file `source` (default: `path`), relative to this file',
+  );
+
 /** Top-level keys that are ignored, to hold YAML anchors as in Docker Compose. */
 export const extensionKey = /^x-/;
 
@@ -51,6 +69,7 @@ export function jobJsonSchema(): object {
       name: name.describe('Unique in this file'),
       dependsOn: jobDependencies,
       secrets: jobSecrets,
+      files: jobFiles,
     })
     .meta(submitRequest.meta()!);
   return toEditorSchema('A job for mesozoo submit -f', buildJobFileSchema(task));

@@ -162,6 +162,12 @@ export const submitRequest = z
         }),
       )
       .max(limits.filesPerTask)
+      .superRefine((files, context) => {
+        const message = 'give either data or dataBase64; an empty file has data: ""';
+        for (const [index, { data, dataBase64 }] of files.entries())
+          if ((data === undefined) === (dataBase64 === undefined))
+            context.addIssue({ code: 'custom', path: [index], message });
+      })
       .optional()
       .describe(
         'Small files, as text or base64, that are written to the sandbox before the task starts',

@@ -15,7 +15,7 @@ import { portKinds } from '#protocol/tasks/spec/check-kinds.ts';
 import type { Platform } from '../../core/context.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
 import { readSecrets, toSecretFields } from '../../tasks/options/secrets.ts';
-import { readFileContent } from '../../tasks/options/submit-environment.ts';
+import { readLocalFile } from '../../tasks/options/submit-environment.ts';
 import { explainIssue } from './issues.ts';
 import { type ApplicationScope, scopeService } from './scope.ts';
 import type { Variables } from './variables.ts';
@@ -63,12 +63,8 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
   const sources = readField(['secrets'], () => readSecrets(secrets ?? [], env, resolveLocal));
   Object.assign(request, toSecretFields(sources, rest.namedSecrets));
   if (files !== undefined)
-    request.files = files.map(({ source, ...own }, index) => {
-      const local = resolveLocal(source ?? own.path);
-      const isInline = (own.data ?? own.dataBase64) !== undefined;
-      const file = isInline
-        ? own
-        : { ...readField(['files', index], () => readFileContent(local, local)), ...own };
+    request.files = files.map((entry, index) => {
+      const file = readField(['files', index], () => readLocalFile(entry, resolveLocal));
       if (!variables || !file.template || file.data === undefined) return file;
       return { ...file, data: variables.fill(file.data, 'text', ['files', index, 'data']) };
     });

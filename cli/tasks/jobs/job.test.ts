@@ -1,7 +1,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { serviceSpec } from '#protocol/services/service-spec.ts';
+import { submitRequest } from '#protocol/tasks/task-request.ts';
 import { parseJob, readJob } from './job.ts';
 
 const file = (tasks: object[]) => JSON.stringify({ tasks });
@@ -80,4 +82,29 @@ test('the example is a valid job', () => {
     'combine',
     'report',
   ]);
+});
+
+test('files without content are read from beside the job file', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-job-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, 'check.sh'), 'exit 9', { mode: 0o755 });
+  const read = (...files: object[]) =>
+    parseJob(file([{ ...task('a'), files }]), join(directory, 'job.yaml')).tasks[0]!.request.files;
+  expect(
+    read({ path: 'check.sh' }, { path: 'b', source: 'check.sh' }, { path: 'c', data: '' }),
+  ).toEqual([
+    { path: 'check.sh', data: 'exit 9', executable: true },
+    { path: 'b', data: 'exit 9', executable: true },
+    { path: 'c', data: '' },
+  ]);
+  expect(() => read({ path: 'gone' })).toThrow(/\("a"\): files: .*gone: there is no such file/);
+  expect(() => read({ path: 'b', source: 'check.sh', data: '' })).toThrow(/give only one of/);
+});
+
+test.each([{}, { data: 'a', dataBase64: 'Yg==' }])('a request refuses the file %j', (content) => {
+  const request = { name: 'a', command: 'true', files: [{ path: 'x', ...content }] };
+  for (const schema of [submitRequest, serviceSpec])
+    expect(schema.safeParse(request).error?.issues).toMatchObject([
+      { path: ['files', 0], message: expect.stringContaining('give either data or dataBase64') },
+    ]);
 });

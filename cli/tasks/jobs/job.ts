@@ -2,10 +2,17 @@
  * Parses a job file: task requests in YAML or JSON, whose `dependsOn` refers to other tasks of the
  * file by name. The tasks are sorted topologically; submit.ts submits them.
  */
+import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
-import { buildJobFileSchema, jobDependencies, jobSecrets } from '#protocol/tasks/job-file.ts';
+import {
+  buildJobFileSchema,
+  jobDependencies,
+  jobFiles,
+  jobSecrets,
+} from '#protocol/tasks/job-file.ts';
 import { type Dependency, type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
+import { readLocalFile } from '../options/submit-environment.ts';
 import { badArgument, formatIssue, parseFields, readText } from './document.ts';
 
 export interface JobDependency extends Partial<Omit<Dependency, 'taskId'>> {
@@ -41,14 +48,17 @@ export function parseJob(text: string, source: string): Job {
     throw badArgument(
       `${source}: ${formatIssues(file.error)}; a job is {"tasks": [{"name": …, "command": …}]}`,
     );
-  const tasks = file.data.tasks.map((raw, index) => readTask(raw, `${source}: tasks[${index}]`));
+  const tasks = file.data.tasks.map((raw, index) =>
+    readTask(raw, `${source}: tasks[${index}]`, dirname(source)),
+  );
   return { tasks: sortTopologically(tasks, source) };
 }
 
-function readTask(raw: Record<string, unknown>, where: string): JobTask {
+function readTask(raw: Record<string, unknown>, where: string, directory: string): JobTask {
   const { dependsOn, secrets, ...request } = raw;
-  const parsed = submitRequest.safeParse(request);
   const label = `${where} (${JSON.stringify(raw.name)})`;
+  if (raw.files !== undefined) request.files = readFiles(raw.files, label, directory);
+  const parsed = submitRequest.safeParse(request);
   if (!parsed.success) throw badArgument(`${label}: ${formatIssues(parsed.error)}`);
   const dependencies = jobDependencies.safeParse(dependsOn);
   if (!dependencies.success)
@@ -62,6 +72,16 @@ function readTask(raw: Record<string, unknown>, where: string): JobTask {
     request: request as unknown as JobTask['request'],
     dependsOn: dependencies.data.map((one) => (typeof one === 'string' ? { task: one } : one)),
   };
+}
+
+function readFiles(written: unknown, label: string, directory: string): SubmitInput['files'] {
+  const files = jobFiles.safeParse(written);
+  if (!files.success) throw badArgument(`${label}: files: ${formatIssues(files.error)}`);
+  try {
+    return files.data?.map((file) => readLocalFile(file, (path) => resolve(directory, path)));
+  } catch (cause) {
+    throw badArgument(`${label}: files: ${(cause as Error).message}`, cause);
+  }
 }
 
 /** A stable topological sort. Throws on an unknown dependency, a duplicate name or a cycle. */

@@ -243,8 +243,18 @@ function readIncludedFile(argument: string, workingDirectory: WorkingDirectory |
   return { path, ...readFileContent(source, `--include ${argument}`) };
 }
 
+/** Gives an entry of a job file's or service file's `files` its content. Throws BAD_ARGUMENT. */
+export function readLocalFile<Entry extends File & { source?: string | undefined }>(
+  { source, ...file }: Entry,
+  resolveLocal: (path: string) => string,
+): File & Omit<Entry, 'source'> {
+  const local = resolveLocal(source ?? file.path);
+  const isInline = (file.data ?? file.dataBase64) !== undefined;
+  return { ...(!isInline && readFileContent(local, local)), ...file };
+}
+
 /** Reads a local file for a request's `files`. Throws BAD_ARGUMENT, whose message starts with `label`. */
-export function readFileContent(source: string, label: string): Omit<File, 'path'> {
+function readFileContent(source: string, label: string): Omit<File, 'path'> {
   const invalid = (reason: string, cause?: unknown) =>
     new MesozooError('BAD_ARGUMENT', `${label}: ${reason}`, { cause });
   const found = statSync(source, { throwIfNoEntry: false });
