@@ -16,6 +16,7 @@ import type { Status } from './model/status.ts';
 import { DiskLimitEnforcer } from './resources/disk-limits.ts';
 import type { HostMonitor } from './resources/host-monitor.ts';
 import type { Lender } from './resources/lender.ts';
+import { OomRanks } from './resources/oom-ranks.ts';
 import { Retention, type RetentionDeps } from './resources/retention.ts';
 import type { SandboxGarbageCollector } from './resources/sandbox-gc.ts';
 import { UsageMonitor, type UsageReport } from './resources/usage-monitor.ts';
@@ -47,6 +48,7 @@ export class Housekeeping {
   private readonly deps: HousekeepingDeps;
   private readonly monitor: UsageMonitor;
   private readonly diskLimits: DiskLimitEnforcer;
+  private readonly oomRanks: OomRanks;
   private readonly retention: Retention;
   private timer: Timer | undefined;
   /**
@@ -63,6 +65,7 @@ export class Housekeeping {
     this.deps = deps;
     this.retention = new Retention(deps);
     this.monitor = new UsageMonitor(clock, attempts.runner);
+    this.oomRanks = new OomRanks(processes, attempts);
     this.diskLimits = new DiskLimitEnforcer(processes, clock, attempts);
   }
 
@@ -94,7 +97,9 @@ export class Housekeeping {
     if (this.lending !== undefined || !lender.isActive) return;
     const monitor = this.monitor.copy();
     const sample = () => {
-      lender.observe(monitor.sample(attempts.live()));
+      const usage = monitor.sample(attempts.live());
+      lender.observe(usage);
+      this.oomRanks.observe(usage);
       const { lendableCpus = 0 } = lender.estimate;
       if (lendableCpus >= this.reportedLendableCpus + LENDABLE_STEP_CPUS) this.report();
       if (lender.isActive) this.lending!.timer = clock.after(LENDING_INTERVAL_MS, sample);
@@ -121,6 +126,7 @@ export class Housekeeping {
     for (const sample of usage.attempts)
       Object.assign(sample, host.getGpuUsage(attempts.get(sample.attemptId)!));
     this.used = usage;
+    this.oomRanks.observe(usage);
     if (this.lending === undefined) lender.observe(usage);
     if (usage.attempts.length > 0) this.deps.uptimeRecord?.save();
     attempts.hooks.custom.checkMemory();

@@ -362,6 +362,7 @@ export class Host<P extends HostedPorts> {
       openInput: (sandbox, handlers) => processes.openInput(sandbox, this.wrapPipe(handlers)),
       isPeerOf: (identity, connection) => processes.isPeerOf?.(identity, connection) === true,
       setCpuWeight: (identity, cpus) => processes.setCpuWeight?.(identity, cpus),
+      protectFromOom: (sandbox, mib) => processes.protectFromOom?.(sandbox, mib),
       resize: (identity, size) => processes.resize(identity, size),
       execInTask: (spec, handlers) =>
         processes.execInTask(

@@ -138,7 +138,7 @@ describe('a gang', () => {
   });
 
   test.each([
-    [3, true, { state: 'TASK_STAGING', attempts: 2 }],
+    [3, true, { state: 'TASK_FAILED', exitCode: 3, attempts: 1 }],
     [3, false, { state: 'TASK_FAILED', exitCode: 3 }],
     [0, true, { state: 'TASK_FINISHED', attempts: 1 }],
   ])(

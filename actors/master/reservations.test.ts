@@ -45,7 +45,7 @@ const cpusByRole = (resources: readonly MesosResource[]) =>
     .map((one) => [one.reservations?.[0]?.role, fromMesos([one]).cpus]);
 
 describe('what a framework has reserved', () => {
-  test('is no place for the second try of a task, which would wait for it in vain', () => {
+  test('is no place for a task that failed to start elsewhere, which would wait in vain', () => {
     const { cluster, master, framework, accept } = started();
     accept(reserve);
     framework.scheduler.suppress();

@@ -12,11 +12,6 @@ export interface Lending {
   raisePriority(sandbox: string, cpus: number): void;
   /** Whether a thread of a started command is running or waiting for a cpu. */
   isRunnable(sandbox: string): boolean;
-  /**
-   * With `isProtected`, the kernel kills revocable commands before this started one when memory runs
-   * out. Otherwise the command has the usual rank for its memory limit.
-   */
-  setOomRank(sandbox: string, rank: { isProtected: boolean; memMiBMax?: number | undefined }): void;
 }
 
 export interface HostLoad {

@@ -215,6 +215,11 @@ export interface Processes {
   /** Undefined if the host cannot enforce idle priority. */
   readonly lending?: Lending | undefined;
   /**
+   * When memory runs out, the kernel kills a process of this started command only after those with
+   * no protection, unless it is larger than `protectedMiB`. Never throws.
+   */
+  protectFromOom?(sandbox: string, protectedMiB: number): void;
+  /**
    * Starts the command in its own session and process group. stdout and stderr go to files in the
    * sandbox.
    */

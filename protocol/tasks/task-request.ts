@@ -209,7 +209,7 @@ export const submitRequest = z
       .boolean()
       .optional()
       .describe(
-        'If false, an attempt that is lost with its host, drained or preempted counts toward the retry limit, a failed command gets no second try on another host, and `requeue` is refused; by default the task is requeued. If true, that also happens after 300 s without its agent',
+        'If false, an attempt that is lost with its host, drained or preempted counts toward the retry limit, and `requeue` is refused; by default the task is requeued. If true, that also happens after 300 s without its agent',
       ),
     unreachableSeconds,
     revocable: z

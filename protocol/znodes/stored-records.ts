@@ -104,7 +104,6 @@ export const storedTaskState = record({
   endedAtMs: optional(anyNumber),
   changes: optional(anyRecord),
   earlier: optional(record({ attempts: list(anyRecord), spent: anyRecord })),
-  overlap: optional(record({ agentId: anyText, hostname: anyText })),
   givenUp: optional(record({ attemptId: anyText, spentBefore: optional(anyRecord) })),
   requeues: optional(
     record({

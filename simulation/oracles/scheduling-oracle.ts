@@ -111,9 +111,8 @@ export class SchedulingOracle {
       const node: TaskStateNode = JSON.parse(text);
       this.onTaskState(rest, node.state);
       this.recordFailures(rest, node);
-      // A task that has lost a host may have to wait for another such task, or for that host,
-      // although it fits.
-      if (node.requeues?.losses !== undefined || node.overlap?.hasFailed) this.waiting.delete(rest);
+      // A task that has lost a host may have to wait for another such task, although it fits.
+      if (node.requeues?.losses !== undefined) this.waiting.delete(rest);
     }
   }
 

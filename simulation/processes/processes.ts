@@ -139,7 +139,6 @@ export class HostProcesses {
         if (process !== undefined && lifetime.mayCall()) this.cpus.raisePriority(process);
       },
       isRunnable: (sandbox) => this.cpus.isRunnable(findLive(sandbox)),
-      setOomRank: () => undefined,
     };
     return {
       ...(this.options.cpus !== undefined && { lending }),

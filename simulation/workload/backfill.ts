@@ -132,10 +132,9 @@ export class BackfillWorkload implements Workload {
         onCreated: (taskId) => {
           created.push(taskId);
         },
-        onState: (taskId, { state, attempt, attempts, hadSecondTry }) => {
+        onState: (taskId, { state, attempt, attempts }) => {
           if (attempt?.revocable && state !== 'TASK_QUEUED') this.borrowing.add(taskId);
-          // A second try avoids a host, so it may wait although it fits.
-          if (attempts > 0 && state === 'TASK_QUEUED' && !hadSecondTry) this.revoked.add(taskId);
+          if (attempts > 0 && state === 'TASK_QUEUED') this.revoked.add(taskId);
           else if (state !== 'TASK_STAGING') this.revoked.delete(taskId);
           if (attempt?.promotedAtMs === undefined || promoted.has(attempt.attemptId)) return;
           promoted.add(attempt.attemptId);
@@ -210,7 +209,6 @@ export class BackfillWorkload implements Workload {
         }),
       })),
       reservations: actor!.listReservations().flatMap(({ requestId, startsInMs, hostnames }) => {
-        // The holder is not in `waiting` if it has timed out, and waits for its second try.
         const record = this.records.acknowledged.find(({ taskId }) => taskId === requestId);
         return record ? [{ holder: toShape(record), startMs: nowMs + startsInMs, hostnames }] : [];
       }),

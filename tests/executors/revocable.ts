@@ -30,7 +30,7 @@ export function testRevocableContainers(at: ExecutorFixture): void {
     expect(listCpuCgroups(read(`/proc/${pid}/cgroup`))[0]).toBe(parent);
     expect(read(`${parent}/cpu.idle`) + read(`${parent}/cpu.shares`)).toBe('0\n2048\n');
     expect(read(`/proc/${pid}/oom_score_adj`)).toBe('1000\n');
-    processes.lending!.setOomRank(task.attemptId, { isProtected: true });
+    processes.protectFromOom!(task.attemptId, Infinity);
     expect(Number(read(`/proc/${pid}/oom_score_adj`))).toBeLessThan(1000);
 
     // The parent now lacks the flag, as when Docker has created it during a restart of the agent.

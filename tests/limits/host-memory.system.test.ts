@@ -8,7 +8,7 @@ const PATIENT = { timeout: 60_000, interval: 250 };
 const hold = (mib: number) =>
   `pipe=$(mktemp -u -p .); mkfifo $pipe; exec dd if=/dev/zero bs=${mib}M count=1 1<>$pipe`;
 
-it("a task that another's runaway kills runs again, and a default memory stops the runaway", async () => {
+it('a runaway is killed before a task within its allocation, and a default memory stops it', async () => {
   const env = { MESOZOO_CPUS: '4', MESOZOO_MEM: '200' };
   const cluster = await startCluster({ coords: 1, masters: 1, agents: 1, env });
   onTestFinished(() => cluster.stop());
@@ -22,20 +22,23 @@ it("a task that another's runaway kills runs again, and a default memory stops t
     (await call('task.submit', { name: 'task', resources: { cpus }, command })).taskId;
   const poll = (taskId: unknown) => expect.poll(() => call('task.get', { taskId }), PATIENT);
 
-  // It is allocated 75 MiB, and has the largest process.
-  const modest = await submit(3, `[ "$MESOZOO_RESTARTS" = 1 ] || { ${hold(60)}; }`);
-  await poll(modest).toMatchObject({ state: 'TASK_RUNNING' });
-  const workers = `for i in $(seq 15); do (${hold(10)}) & done; wait`;
-  const runaway = await submit(1, workers);
-  await poll(modest).toMatchObject({
-    state: 'TASK_FINISHED',
-    attempts: 2,
-    history: expect.arrayContaining([
-      expect.objectContaining({ message: expect.stringContaining('The host ran out of memory') }),
-    ]),
+  // It is allocated 75 MiB, and has the largest process. It goes on once the agent has measured it.
+  const protect = 'until [ $(cat /proc/$!/oom_score_adj) -lt 1000 ]; do sleep 0.2; done';
+  const modest = await submit(3, `(${hold(60)}) & ${protect}; touch protected; wait $!`);
+  const exec = (command: string) =>
+    requestJson(client, 'mz.task.exec', { taskId: modest, command });
+  await expect.poll(() => exec('test -e protected'), PATIENT).toMatchObject({ exitCode: 0 });
+  const workers = `for i in $(seq 20); do (${hold(10)}) & done; until [ $(jobs -r | wc -l) -lt 20 ]; do sleep 0.2; done; exit 1`;
+  const runaway = await submit(1, `bash -c '${workers}'`);
+  await poll(runaway).toMatchObject({ message: expect.stringContaining('ran out of memory') });
+  expect(await call('task.get', { taskId: modest })).toMatchObject({
+    state: 'TASK_RUNNING',
+    attempts: 1,
   });
-  await call('task.kill', { taskId: runaway, graceSeconds: 0 });
-  await poll(runaway).toMatchObject({ state: 'TASK_KILLED' });
+  for (const taskId of [modest, runaway]) {
+    await call('task.kill', { taskId, graceSeconds: 0 });
+    await poll(taskId).toMatchObject({ endedAtMs: expect.any(Number) });
+  }
 
   const failed = (text: string) => ({
     state: 'TASK_FAILED',

@@ -76,13 +76,13 @@ it('when memory runs out, a revocable command dies before a larger ordinary one'
   const borrower = await fixture.start(`exec ${hold(80)}`, revocable);
   await borrower.firstLine();
   const owner = await fixture.start(`${AWAIT_GO}; exec ${hold(140)}`, ordinary);
-  fixture.processes.lending!.setOomRank(owner.sandbox, { isProtected: true });
+  fixture.processes.protectFromOom(owner.sandbox, Infinity);
   owner.go();
   expect(await borrower.end()).toMatchObject({ signal: 'SIGKILL', limitation: { isOfHost: true } });
   await owner.firstLine();
 
   expect(readOomScore(owner.identity)).toBeLessThan(1000);
-  fixture.processes.lending!.setOomRank(owner.sandbox, { isProtected: false });
+  fixture.processes.protectFromOom(owner.sandbox, 0);
   expect(readOomScore(owner.identity)).toBe(1000);
 });
 

@@ -9,8 +9,14 @@ import { parseLimitation } from '#runtime/agent/sandbox/limitation.ts';
 
 const MIB = 1024 * 1024;
 
-/** The task is allocated 512 MiB. Each attempt ends at once, with this limit and peak; 0 is none. */
-function start(request: Partial<SubmitInput>, limitMiB: number, peakMiB: number) {
+/**
+ * The task is allocated 512 MiB. Its first `kills` attempts end at once, with this limit and peak;
+ * 0 is none. Later ones succeed.
+ */
+function start(
+  request: Partial<SubmitInput>,
+  { limitMiB = 0, peakMiB = 200, sampledMiB = undefined as number | undefined, kills = 1 } = {},
+) {
   const cluster = new SmallCluster();
   const master = cluster.master('m1');
   cluster.lead(master);
@@ -18,55 +24,59 @@ function start(request: Partial<SubmitInput>, limitMiB: number, peakMiB: number)
   const limitation = parseLimitation(` memory=${limitMiB * MIB},${peakMiB * MIB}`)!;
   const end = { kind: 'exited', exitCode: 137, limitation } as const;
   agent.onLaunch = ({ attemptId, info }) => {
-    const status = withAllocationCheck(toTerminalStatus(end, undefined), end, {
-      info,
-    } as AssignedTask);
+    const attempt = { task: { info } as AssignedTask, memMiBMax: sampledMiB };
+    const status = withAllocationCheck(toTerminalStatus(end, undefined), end, attempt);
     agent.run(attemptId);
-    agent.status(attemptId, status.state, status);
+    if (agent.started.length > kills) agent.finish(attemptId);
+    else agent.status(attemptId, status.state, status);
   };
   cluster.run(3500);
   const taskId = cluster.submit({ name: 'job', ...request });
   cluster.run(500);
-  return { cluster, master, getTask: () => cluster.get(request.array ? `${taskId}_1` : taskId) };
+  const getTask = () => cluster.get(request.array ? `${taskId}_1` : taskId);
+  return { cluster, master, agent, getTask };
 }
 
-test.each<[Partial<SubmitInput>, number, number, number]>([
-  [{}, 0, 512, 2],
-  [{ resources: { mem: 512 } }, 512, 200, 2],
-  [{ array: { indices: '1' } }, 0, 200, 2],
-  [{ gang: { ranks: 1 } }, 0, 200, 2],
-  [{ retry: { nonRetryableExitCodes: [137] } }, 0, 200, 2],
-  [{}, 0, 513, 1],
-  [{}, 0, 0, 1],
-  [{ resources: { mem: 512 } }, 512, 512, 1],
-  [{ requeue: false }, 0, 200, 1],
-])('%j with the limit %i and the peak %i has %i attempts', (request, limit, peak, attempts) => {
-  const { cluster, getTask } = start(request, limit, peak);
-  cluster.run(12_000);
-  expect(getTask()).toMatchObject({ attempts, state: 'TASK_FAILED' });
+test.each<[Partial<SubmitInput>, Parameters<typeof start>[1], boolean]>([
+  [{}, { peakMiB: 512 }, true],
+  [{ resources: { mem: 512 } }, { limitMiB: 512 }, true],
+  [{ array: { indices: '1' } }, {}, true],
+  [{ gang: { ranks: 1 } }, {}, true],
+  [{ retry: { nonRetryableExitCodes: [137] } }, {}, true],
+  // The peak includes the page cache, or is unknown.
+  [{}, { peakMiB: 900, sampledMiB: 200 }, true],
+  [{}, { peakMiB: 0, sampledMiB: 200 }, true],
+  [{}, { peakMiB: 900, sampledMiB: 600 }, false],
+  [{}, { peakMiB: 513 }, false],
+  [{}, { peakMiB: 0 }, false],
+  [{ resources: { mem: 512 } }, { limitMiB: 512, peakMiB: 512, sampledMiB: 200 }, false],
+  [{ requeue: false }, {}, false],
+])('%j with %j is requeued: %s', (request, memory, isRequeued) => {
+  const { cluster, getTask } = start(request, memory);
+  cluster.run(32_000);
+  expect(getTask()).toMatchObject(
+    isRequeued ? { attempts: 2, state: 'TASK_FINISHED' } : { attempts: 1, state: 'TASK_FAILED' },
+  );
   expect(cluster.crashes).toEqual([]);
 });
 
-test('the second try leaves the retries, and a new leader grants no other', () => {
-  const { cluster, master, getTask } = start({ retry: { attempts: 2, delaySeconds: 20 } }, 0, 200);
-  expect(getTask()).toMatchObject({ attempts: 2, state: 'TASK_QUEUED' });
+test('the task starts again only when its host has room, also under a new leader', () => {
+  const { cluster, master, agent, getTask } = start({}, { kills: 2 });
   cluster.failOver(master);
-  cluster.run(30_000);
-  expect(getTask()).toMatchObject({ attempts: 3, state: 'TASK_FAILED' });
+  const useMemory = (memMiB: number, seconds: number) => {
+    for (let second = 0; second < seconds; second += 1) {
+      agent.send({ type: 'usage', epoch: agent.epoch, cpus: 0, memMiB, attempts: [] });
+      cluster.run(1_000);
+    }
+  };
+  useMemory(1e6, 100);
+  expect(getTask()).toMatchObject({ attempts: 1, state: 'TASK_QUEUED' });
+  useMemory(0, 65);
+  expect(getTask()).toMatchObject({ attempts: 3, state: 'TASK_FINISHED' });
 });
 
-test('a command that always fails beside a full disk runs twice', () => {
-  const cluster = new SmallCluster();
-  const master = cluster.master('m1');
-  cluster.lead(master);
-  const agent = cluster.agent('a1', master);
-  agent.onLaunch = ({ attemptId }) => {
-    const status = toTerminalStatus({ kind: 'exited', exitCode: 1 }, undefined);
-    agent.run(attemptId);
-    agent.status(attemptId, status.state, { ...status, failedWithHost: true });
-  };
-  cluster.run(3500);
-  const taskId = cluster.submit({ name: 'job' });
-  cluster.run(15_000);
-  expect(cluster.get(taskId)).toMatchObject({ attempts: 2, state: 'TASK_FAILED', exitCode: 1 });
+test('a task that is killed each time is held, and does not fail', () => {
+  const { cluster, getTask } = start({}, { kills: Infinity });
+  cluster.run(200_000);
+  expect(getTask()).toMatchObject({ attempts: 5, state: 'TASK_BLOCKED', held: true });
 });

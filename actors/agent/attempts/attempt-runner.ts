@@ -301,7 +301,7 @@ export class AttemptRunner implements AttemptControl {
       const status = toTerminalStatus(end, attempt.stopping, attempt.memMiBMax, failsOnOom);
       return isRevocable(attempt)
         ? withHostOom(status, end, attempt.task!)
-        : withForcedKill(withAllocationCheck(status, end, attempt.task!), attempt);
+        : withForcedKill(withAllocationCheck(status, end, attempt), attempt);
     };
     const finish = (status: Status) => {
       const counted = status.used ? { ...status, used: { ...status.used, ...written } } : status;

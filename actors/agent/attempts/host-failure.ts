@@ -52,9 +52,8 @@ export function checkHostAfterFailure(
     report();
     return;
   }
-  // The disk may have room again, because the wrapper has removed this attempt's TMPDIR. But it may
-  // as well have removed a neighbour's, or an operator has freed some space. We cannot tell, so the
-  // task gets its one second try, which shows whether it fills a disk by itself.
+  // The disk may have room again, because the wrapper has removed this attempt's TMPDIR, or a
+  // neighbour's. So we look at the whole time of the attempt.
   const diskError = deps.findDiskError(ageMs);
   if (diskError !== undefined) report(diskError);
   else
@@ -64,8 +63,8 @@ export function checkHostAfterFailure(
 }
 
 /**
- * Sets `notExecuted` only if the command has certainly not started, because the master then repeats
- * even a task with `requeue: false`. A command that has run another task may have printed that
+ * Sets `notExecuted` only if the command has certainly not started, because the master then sends
+ * the task to another host. A command that has run another task may have printed that
  * task's error. But it cannot write to the sandbox's stderr if it has output files, and otherwise
  * the error names another program.
  */

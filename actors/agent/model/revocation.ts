@@ -3,6 +3,7 @@ import type { Revocation } from '#protocol/agents/revocation.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import type { ProcessEnd } from '../../ports/processes.ts';
+import type { Attempt } from './attempt.ts';
 import type { Status, Verdict } from './status.ts';
 import type { AssignedTask } from './task.ts';
 
@@ -36,15 +37,20 @@ export function withHostOom(status: Status, end: ProcessEnd, { info }: AssignedT
   return hasFailedOfIt || isKilledImage ? { ...status, ...revoked.outOfMemory } : status;
 }
 
-/** Marks an ordinary attempt that failed for memory which others used. Samples could miss its peak. */
+/**
+ * Marks an ordinary attempt that failed for memory which others used. The kernel's peak includes
+ * the page cache, and may be unknown, so the attempt's samples count too, if it has any.
+ */
 export function withAllocationCheck(
   status: Status,
   end: ProcessEnd,
-  { info }: AssignedTask,
+  { task, memMiBMax }: Pick<Attempt, 'task' | 'memMiBMax'>,
 ): Status {
-  const peakMiB = end.kind === 'vanished' ? undefined : end.limitation?.peakMiB;
-  const isWithin = peakMiB !== undefined && peakMiB <= fromMesos(info.resources).mem;
-  return isWithin && status.reason === 'REASON_CONTAINER_LIMITATION_MEMORY'
-    ? { ...status, failedWithHost: true }
-    : status;
+  const limitation = end.kind === 'vanished' ? undefined : end.limitation;
+  if (!limitation?.isOfHost || status.reason !== 'REASON_CONTAINER_LIMITATION_MEMORY')
+    return status;
+  const sampledMiB = memMiBMax === undefined ? undefined : (status.used?.memMiB ?? memMiBMax);
+  const peakMiB = Math.min(limitation.peakMiB ?? Infinity, sampledMiB ?? Infinity);
+  const isWithin = peakMiB <= fromMesos(task!.info.resources).mem;
+  return isWithin ? { ...status, failedWithHost: true } : status;
 }

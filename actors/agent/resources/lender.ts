@@ -13,7 +13,6 @@ import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Lending } from '../../ports/lending.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
-import { toCgroupLimits } from '../launch/cgroup-limits.ts';
 import type { Attempt } from '../model/attempt.ts';
 import { revoked } from '../model/revocation.ts';
 import type { Status } from '../model/status.ts';
@@ -55,7 +54,6 @@ export class Lender {
   private pausedUntilMs = -Infinity;
   /** When each revocable attempt last slept or had got enough cpu time, and its cpu time then. */
   private readonly progress = new WeakMap<Attempt, { atMs: number; cpuSeconds: number }>();
-  private readonly isOomProtected = new WeakMap<Attempt, boolean>();
 
   constructor(deps: LenderDeps) {
     this.deps = deps;
@@ -102,7 +100,6 @@ export class Lender {
     const owners = [...attempts.live()].filter(
       (attempt) => attempt.started !== undefined && !attempts.revocable.attempts.has(attempt),
     );
-    for (const owner of owners) this.rankForOom(lending, owner);
     this.estimate = isBesideImage
       ? { whyNotLending: BESIDE_IMAGE }
       : this.computeEstimate(lending, this.sumUnused(owners, measured), usage.revocableCpus ?? 0);
@@ -165,22 +162,6 @@ export class Lender {
     if (isWaiting) return atMs - last.atMs >= starvationMs;
     this.progress.set(attempt, { atMs, cpuSeconds });
     return false;
-  }
-
-  /**
-   * Makes the OOM killer choose a revocable attempt before this owner. The kernel adds a process's
-   * size to its rank (`oom_score_adj`), so with the usual ranks a large owner could still be killed
-   * first. We lower the owners' ranks only while a revocable attempt runs, because their order is
-   * lost meanwhile: a service within its limit may then be killed before a task without one.
-   */
-  private rankForOom(lending: Lending, owner: Attempt): void {
-    const isProtected = this.deps.attempts.revocable.attempts.size > 0;
-    // A promoted attempt starts with neither rank.
-    const wasProtected = this.isOomProtected.get(owner) ?? (owner.isPromoted ? undefined : false);
-    if (wasProtected === isProtected) return;
-    this.isOomProtected.set(owner, isProtected);
-    const { memMiBMax } = toCgroupLimits(owner.task!.info);
-    lending.setOomRank(owner.attemptId, { isProtected, memMiBMax });
   }
 }
 

@@ -15,13 +15,16 @@ class LendingWorld extends AgentWorld {
   readonly rates = new Map<string, number>();
   readonly runnable = new Set<string>();
   readonly raised = new Set<string>();
-  readonly oomProtected = new Map<string, boolean>();
+  readonly protectedMiB = new Map<string, number>();
   idleCpus = 4;
   isShortOfMemory = false;
   private idleCpuSeconds = 0;
 
   constructor(options: Partial<AgentOptions> = {}, port: Partial<Lending> = {}) {
     super({ timing: { starvationMs: 10_000 }, ...options });
+    Object.assign(this.processes, {
+      protectFromOom: (sandbox: string, mib: number) => this.protectedMiB.set(sandbox, mib),
+    });
     this.processes.lending = {
       yieldsToImages: true,
       runsImages: true,
@@ -31,7 +34,6 @@ class LendingWorld extends AgentWorld {
       }),
       raisePriority: (sandbox) => void this.raised.add(sandbox),
       isRunnable: (sandbox) => this.runnable.has(sandbox),
-      setOomRank: (sandbox, { isProtected }) => void this.oomProtected.set(sandbox, isProtected),
       ...port,
     };
     this.lead('m1', 10);
@@ -313,12 +315,12 @@ describe('a revocable attempt', () => {
     const world = new LendingWorld();
     world.own('owner.1', { cpus: 4 });
     world.pass(2000);
-    expect(world.oomProtected.size).toBe(0);
+    expect(world.protectedMiB.size).toBe(0);
     world.borrow('a.1');
     world.pass(1000);
-    expect([...world.oomProtected]).toEqual([['owner.1', true]]);
+    expect([...world.protectedMiB]).toEqual([['owner.1', Infinity]]);
     world.kill('a.1', 0);
     world.pass(400);
-    expect([...world.oomProtected]).toEqual([['owner.1', false]]);
+    expect([...world.protectedMiB]).toEqual([['owner.1', 0]]);
   });
 });

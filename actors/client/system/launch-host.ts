@@ -102,13 +102,14 @@ export interface LaunchObstacles {
   hasFailed(prerequisites: readonly Prerequisite[], agentId: AgentId, sinceMs: number): boolean;
 }
 
-/** An attempt that has failed or succeeded. */
-export interface EndedRun {
+/** An attempt of a job, as far as the comparison of hosts needs it. Times are wall times. */
+export interface JobRun {
   readonly owner: string;
   /** The task's number, as users write it. */
   readonly task: string;
+  readonly submittedAtMs: number;
   readonly stagedAtMs: number;
-  readonly durationMs: number;
+  readonly hostnames: readonly string[];
 }
 
 /** What `explain` says of a host that a task avoids as suspect. */
@@ -122,13 +123,15 @@ export interface SuspectHosts {
   /** Returns the names of the hosts that the owner's tasks avoid now. */
   listAvoided(owner: string): readonly string[];
   /** Returns the number of the owner's failures in a row on that host. */
-  recordFailure(run: EndedRun, hostname: string): number;
+  recordFailure(run: JobRun, hostname: string): number;
+  /** The failure has ended the task, which only its owner can now run again. */
+  recordFinalFailure(run: JobRun, hostname: string): void;
   /** The task that has failed on that host has now failed on another too. */
-  withdrawFailure(run: EndedRun, hostname: string): void;
-  /** The task that has failed on that host has now succeeded on another. May be repeated. */
-  confirmFailure(run: EndedRun, hostname: string): void;
+  withdrawFailure(run: JobRun, hostname: string): void;
   /** May be repeated. */
-  recordSuccess(run: EndedRun, hostname: string): void;
+  recordSuccess(run: JobRun): void;
+  /** `listRunningBeside` returns the running jobs that were submitted together with the given one. */
+  tick(listRunningBeside: (run: JobRun) => Iterable<JobRun>): void;
 }
 
 /** Implemented by master/bundled/bundled-owner.ts. */
@@ -167,8 +170,8 @@ export interface LaunchHost {
   couldFit(requested: ResourcesRequest, agentIds: readonly AgentId[]): boolean;
   /** Whether the agents that are in service could run all ranks of the request, if they were idle. */
   couldRun(requested: ResourcesRequest): boolean;
-  /** Whether the agent is not active now, and no operator has declared it gone. */
-  isAway(agentId: AgentId): boolean;
+  /** Whether the agent's tasks really use so much memory that this much more would not fit. */
+  lacksMemory(agentId: AgentId, memMiB: number): boolean;
   /** Explains where and when a request would be placed, without making it. */
   dryRun(requested: ResourcesRequest, lending?: LendingFields): Explanation;
 }

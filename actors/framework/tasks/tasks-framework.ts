@@ -55,10 +55,10 @@ import { ImageTasks } from './image-tasks.ts';
 import { listStoredLaunches, resumeAttempt } from './launch-recovery.ts';
 import { AttemptController } from './lifecycle/attempts.ts';
 import { TaskEventPublisher } from './lifecycle/events.ts';
+import { FailedAttempts } from './lifecycle/failed-attempts.ts';
 import { MetricsCollector } from './lifecycle/metrics.ts';
 import { ReservationHolders } from './lifecycle/reservation-holders.ts';
 import { hasRequest, ResourceRequests } from './lifecycle/resource-requests.ts';
-import { SecondTries } from './lifecycle/second-tries.ts';
 import { TaskLifecycle, type TaskObserver } from './lifecycle/task-lifecycle.ts';
 import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
@@ -96,7 +96,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   private readonly subjects: Subjects;
   readonly events: TaskEventPublisher;
   private readonly requests: ResourceRequests;
-  private readonly secondTries: SecondTries;
+  private readonly failedAttempts: FailedAttempts;
   private readonly reservationHolders: ReservationHolders;
   private readonly imageTasks: ImageTasks;
   private readonly heldTasks = new HeldTasks();
@@ -171,10 +171,10 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     };
     this.lifecycle = new TaskLifecycle(lifecycleDeps);
     const attemptDeps = { ...deps, ...lifecycleDeps, lifecycle: this.lifecycle };
-    this.secondTries = new SecondTries(attemptDeps);
+    this.failedAttempts = new FailedAttempts(attemptDeps);
     this.reservationHolders = new ReservationHolders(attemptDeps);
-    const { secondTries, reservationHolders } = this;
-    this.attempts = new AttemptController({ ...attemptDeps, secondTries, reservationHolders });
+    const { failedAttempts, reservationHolders } = this;
+    this.attempts = new AttemptController({ ...attemptDeps, failedAttempts, reservationHolders });
     const readerDeps = { client: deps.client, skipRecord: deps.skipRecord, clock, log };
     this.recovery = new TaskRecovery({ ...readerDeps, cache: deps.memory }, listBuckets);
     this.serviceVolumes = deps.serviceHost.volumes;
@@ -312,7 +312,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   tick(): void {
     this.lifecycle.tick();
     this.lifecycle.arrays.tick();
-    this.secondTries.tick();
+    this.failedAttempts.tick();
     this.output.tick();
     this.schedules.tick();
     this.waits.tick();

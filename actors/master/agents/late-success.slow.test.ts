@@ -160,8 +160,8 @@ test.each([
 });
 
 test.each([
-  [{}, 2],
-  [{ retry: { attempts: 2, delaySeconds: 0 } }, 3],
+  [{}, 1],
+  [{ retry: { attempts: 2, delaySeconds: 0 } }, 2],
   [{ requeue: false, retry: { attempts: 2, delaySeconds: 0 } }, 1],
 ])('beside an attempt that was given up, a task with %j fails %d times', (request, count) => {
   const world = giveUp(request);
@@ -172,62 +172,4 @@ test.each([
   };
   world.cluster.run(1_000_000);
   expect([world.getState(), other.started.length]).toEqual(['TASK_FAILED', count]);
-});
-
-test.each([{}, { gang: { ranks: 2 } }])(
-  'a task with %j that has failed beside its earlier attempt waits until that is killed',
-  (request) => {
-    const world = giveUp(request, 'gang' in request ? 2 : 1);
-    const { cluster, master, agents, taskId } = world;
-    for (const other of agents.map((_, at) => cluster.agent(`b${at}`, master)))
-      other.onLaunch = ({ attemptId }) => {
-        other.run(attemptId);
-        if (agents[0]!.silent) other.status(attemptId, 'TASK_FAILED', failure);
-      };
-    cluster.run(60_000);
-    cluster.failOver(master);
-    cluster.run(60_000);
-    expect(cluster.get(taskId)).toMatchObject({ state: 'TASK_QUEUED', attempts: 2 });
-    expect(cluster.ask('task.explain', { taskId }).summary).toContain('may have run beside it');
-    for (const agent of agents) agent.silent = false;
-    cluster.run(40_000);
-    expect(cluster.get(taskId).attempts).toBe(3);
-  },
-);
-
-test('a failure counts if the earlier attempt was killed before the launch', () => {
-  const { cluster, agent, getState } = giveUp();
-  agent.silent = false;
-  cluster.run(3_000);
-  agent.run(agent.started[1]!);
-  agent.status(agent.started[1]!, 'TASK_FAILED', failure);
-  cluster.run(1_000);
-  expect(getState()).toBe('TASK_FAILED');
-});
-
-test("a task returns to its earlier attempt's host, although its owner's tasks avoid that", () => {
-  const cluster = new SmallCluster();
-  const master = cluster.master('m1');
-  cluster.lead(master);
-  const first = cluster.agent('a1', master);
-  cluster.run(600);
-  const taskId = cluster.submit({ name: 'job', unreachableSeconds: 1 });
-  const other = cluster.agent('b1', master, { cpus: 16 });
-  cluster.run(600);
-  first.run(first.started[0]!);
-  const fail = (agent: FakeAgent, attemptId: AttemptId) => {
-    agent.run(attemptId);
-    agent.status(attemptId, 'TASK_FAILED', failure);
-  };
-  first.onLaunch = ({ attemptId }) => fail(first, attemptId);
-  for (let count = 0; count < 3; count++) cluster.submit({ name: 'sibling', placement: 'pack' });
-  cluster.run(500);
-  expect(first.started).toHaveLength(4);
-  first.silent = true;
-  other.onLaunch = ({ attemptId }) => fail(other, attemptId);
-  cluster.run(14_000);
-  expect(cluster.get(taskId)).toMatchObject({ state: 'TASK_QUEUED', attempts: 2 });
-  first.silent = false;
-  cluster.run(3_000);
-  expect(cluster.get(taskId).attempts).toBe(3);
 });

@@ -277,9 +277,9 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     });
   }
 
-  isAway(agentId: AgentId): boolean {
-    const { agents, maintenance } = this.kernel;
-    return !agents.isActive(agentId) && !maintenance.isGone(agentId);
+  lacksMemory(agentId: AgentId, memMiB: number): boolean {
+    const { info, used } = this.kernel.agents.get(agentId) ?? {};
+    return info !== undefined && used !== undefined && used.mem + memMiB > info.total.mem;
   }
 
   couldRun(requested: ResourcesRequest): boolean {

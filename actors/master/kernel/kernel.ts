@@ -62,7 +62,6 @@ export function tickKernel(kernel: Kernel): void {
   kernel.joinedHosts.tick();
   kernel.directories.tick();
   kernel.obstacles.tick();
-  kernel.suspects.tick();
   kernel.frameworks.tick();
   kernel.offerTimeouts.tick();
   kernel.inverseOffers.tick();

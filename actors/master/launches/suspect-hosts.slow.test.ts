@@ -1,9 +1,10 @@
-/** A bad host is found by comparison, and costs no job (decision 157). */
+/** A bad host is found by comparison, and no command is repeated for that (decision 157). */
 import { describe, expect, test } from 'vitest';
 import type { StatusUpdate } from '#protocol/agents/messages.ts';
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { assessHealth } from '#protocol/cluster/health.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { AGED_MS } from '../scheduling/backfill/aging.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
@@ -20,7 +21,6 @@ const failures = {
   'no program': { ...exit, exitCode: 127, notExecuted: true },
   signal: { afterMs: 500, reason: 'REASON_COMMAND_SIGNALLED', signal: 'SIGSEGV' },
   hang: { afterMs: 60_000, reason: 'REASON_MAX_COMPLETION_TIME_REACHED' },
-  memory: { afterMs: 500, reason: 'REASON_CONTAINER_LIMITATION_MEMORY', failedWithHost: true },
   'no wrapper': { afterMs: 500, state: 'TASK_LOST', reason: 'REASON_EXIT_UNKNOWN' },
 } satisfies Record<string, Failure>;
 
@@ -45,6 +45,7 @@ function createLab(hostCount = 3) {
   const launches = new Map<string, number[]>();
   const lab = {
     ...{ cluster, master, agents, launches },
+    runMs: RUN_MS,
     fail: (_host: number, _taskId: string, _name: string): Failure | undefined => undefined,
     submitArray(request: Request = {}) {
       const id = cluster.submit({ name: 'job', array: { indices: '1-30' }, ...request });
@@ -57,6 +58,7 @@ function createLab(hostCount = 3) {
         return cluster.submit({ name: `job-${at}`, ...request });
       }),
     listEnds: (ids: string[]) => [...new Set(ids.map((id) => cluster.listStates(id).at(-1)))],
+    listFailed: (ids: string[]) => ids.filter((id) => cluster.get(id).state === 'TASK_FAILED'),
     countLaunchesMax: () => Math.max(...launches.values().map(({ length }) => length)),
     listProblems() {
       const state = cluster.ask('cluster.state', {}) as unknown as ClusterState;
@@ -69,7 +71,7 @@ function createLab(hostCount = 3) {
       const taskId = attemptId.split('.')[0]!;
       launches.set(taskId, [...(launches.get(taskId) ?? []), host]);
       const failure = lab.fail(host, taskId, info.name);
-      const { afterMs, state = 'TASK_FAILED', ...fields } = failure ?? { afterMs: RUN_MS };
+      const { afterMs, state = 'TASK_FAILED', ...fields } = failure ?? { afterMs: lab.runMs };
       if (afterMs !== undefined) agent.run(attemptId);
       agent.ports.clock.after(afterMs ?? 5, () => {
         if (agent.killed.includes(attemptId)) return;
@@ -93,16 +95,60 @@ const naming = (host: number) => [
   ),
 ];
 
+const RETRY = { retry: { attempts: 2, delaySeconds: 0 } };
+
 describe('one bad host of three', () => {
   describe.each(['submitArray', 'submitEach'] as const)('with %s', (submit) => {
-    test.each(Object.entries(failures))('costs no job, and is named: %s', (_, failure) => {
-      const lab = createBadLab(failure);
-      const ids = lab[submit]();
-      lab.cluster.run((failure as Failure).afterMs === 60_000 ? 65_000 : 25_000);
+    test.each(['exit', 'signal'] as const)(
+      'costs four jobs at most, and names them: %s',
+      (kind) => {
+        const lab = createBadLab(failures[kind]);
+        const ids = lab[submit]();
+        lab.cluster.run(25_000);
+        const failed = lab.listFailed(ids);
+        expect(failed).toEqual(ids.filter((id) => lab.launches.get(id)![0] === 0));
+        expect([3, 4]).toContain(failed.length);
+        expect([lab.countLaunchesMax(), lab.listProblems()]).toEqual([1, naming(0)]);
+        const numbers = failed.map((id) => formatTaskNumber(lab.cluster.get(id)));
+        expect(lab.listProblems()[0]).toContain(`"mesozoo retry ${numbers.join(' ')}"`);
+      },
+    );
+
+    test.each<[keyof typeof failures, Request]>([
+      ['exit', RETRY],
+      ['signal', RETRY],
+      ['no start', { requeue: false }],
+      ['no program', { requeue: false }],
+      ['no wrapper', {}],
+    ])('costs no job, and is named: %s, with %j', (kind, request) => {
+      const lab = createBadLab(failures[kind]);
+      const ids = lab[submit](request);
+      lab.cluster.run(25_000);
       expect([lab.listEnds(ids), lab.countLaunchesMax()]).toEqual([['TASK_FINISHED'], 2]);
       expect(lab.agents[0]!.started.length).toBeLessThanOrEqual(4);
       expect(lab.listProblems()).toEqual(naming(0));
+      expect(lab.listProblems()[0]).not.toContain('mesozoo retry');
     });
+
+    test.each([{}, RETRY])('gets no further job of a long queue, with %j', (request) => {
+      const lab = createBadLab();
+      lab.runMs = 100_000;
+      const ids = lab[submit](request);
+      lab.cluster.run(850_000);
+      expect(lab.agents[0]!.started.length).toBeLessThanOrEqual(4);
+      expect(lab.listFailed(ids)).toHaveLength(
+        'retry' in request ? 0 : lab.agents[0]!.started.length,
+      );
+      expect(lab.listProblems()).toEqual(naming(0));
+    });
+  });
+
+  test('is found if jobs hang there until their time limit', () => {
+    const lab = createBadLab(failures.hang);
+    lab.runMs = 25_000;
+    const ids = lab.submitArray(RETRY);
+    lab.cluster.run(250_000);
+    expect([lab.listEnds(ids), lab.listProblems()]).toEqual([['TASK_FINISHED'], naming(0)]);
   });
 
   test('is found if it breaks in the middle of the queue', () => {
@@ -111,23 +157,22 @@ describe('one bad host of three', () => {
     lab.cluster.run(4_500);
     lab.fail = (host) => (host === 1 ? exit : undefined);
     lab.cluster.run(20_000);
-    expect([lab.listEnds(ids), lab.listProblems()]).toEqual([['TASK_FINISHED'], naming(1)]);
+    expect(lab.listFailed(ids).length).toBeLessThanOrEqual(4);
+    expect(lab.listProblems()).toEqual(naming(1));
   });
 
   test('is told from jobs that fail by themselves', () => {
     const lab = createLab();
     const isFaulty = (id: string) => Number(id.split('_')[1]) <= 12;
     lab.fail = (host, id) => (host === 2 || isFaulty(id) ? exit : undefined);
-    const ids = lab.submitArray();
-    lab.cluster.run(20_000);
-    expect(lab.listEnds(ids.filter(isFaulty))).toEqual(['TASK_FAILED']);
-    expect(lab.listEnds(ids.filter((id) => !isFaulty(id)))).toEqual(['TASK_FINISHED']);
-    expect([lab.countLaunchesMax(), lab.listProblems()]).toEqual([2, naming(2)]);
+    lab.submitArray();
+    lab.cluster.run(60_000);
+    expect([lab.countLaunchesMax(), lab.listProblems()]).toEqual([1, naming(2)]);
   });
 
-  test('costs no job if it is the first to return to a new leader', () => {
+  test('costs no job with a retry if it is the first to return to a new leader', () => {
     const lab = createBadLab({ ...exit, afterMs: 1_200 });
-    const ids = lab.submitArray();
+    const ids = lab.submitArray(RETRY);
     lab.cluster.run(500);
     for (const agent of lab.agents.slice(1)) agent.silent = true;
     lab.cluster.failOver(lab.master);
@@ -142,7 +187,13 @@ describe('one bad host of three', () => {
     const getHosts = (id: string) => lab.cluster.get(id).attempt!.ranks!.map((one) => one.agentId);
     const isOnBadHost = (id: string) => lab.launches.get(id)!.slice(-2).includes(0);
     const ids = Array.from({ length: 10 }, () =>
-      lab.cluster.submit({ name: 'job', gang: { ranks: 2 }, resources: { cpus: 2 }, held: true }),
+      lab.cluster.submit({
+        name: 'job',
+        gang: { ranks: 2 },
+        resources: { cpus: 2 },
+        held: true,
+        ...RETRY,
+      }),
     );
     for (const [host, agent] of lab.agents.entries())
       agent.onLaunch = ({ attemptId }) => {
@@ -160,21 +211,6 @@ describe('one bad host of three', () => {
     expect(lab.listEnds(ids.slice(1))).toEqual(['TASK_FINISHED']);
     expect(getHosts(ids.at(-1)!)).not.toContain(getAgentId(0));
   });
-
-  test.each<[Request, Failure, number]>([
-    [{ requeue: false }, exit, 1],
-    [{ requeue: false }, failures['no start'], 2],
-    [{ requeue: false }, failures['no program'], 2],
-    [{ retry: { nonRetryableExitCodes: [1] } }, exit, 1],
-    [{ labels: { 'mesozoo.replaceable': 'true' } }, exit, 1],
-    [{ retry: { attempts: 2 } }, exit, 2],
-  ])('with %j and %j, launches a job %i times at most', (request, failure, launches) => {
-    const lab = createBadLab(failure);
-    const ids = lab.submitArray(request);
-    lab.cluster.run(20_000);
-    expect(lab.countLaunchesMax()).toBe(launches);
-    expect(lab.listEnds(ids).includes('TASK_FAILED')).toBe(launches === 1);
-  });
 });
 
 describe('a backfill reservation', () => {
@@ -189,9 +225,12 @@ describe('a backfill reservation', () => {
       if (name === 'busy') return { afterMs: seconds[host]! * 1000, state: 'TASK_FINISHED' };
       return name === 'small' ? exit : undefined;
     };
+    // They are another user's, because a pause lasts while jobs of the same batch run elsewhere.
+    cluster.ask('user.add', { name: 'ada' });
     const busy = seconds.map((timeoutSeconds, host) => {
       const resources = { cpus: host === 0 ? 1 : 2 };
-      return cluster.submit({ name: 'busy', timeoutSeconds, resources, ...pinTo(host) });
+      const request = { name: 'busy', command: 'true', timeoutSeconds, resources, ...pinTo(host) };
+      return cluster.ask('as.ada.task.submit', request).taskId;
     });
     return {
       ...lab,
@@ -287,7 +326,7 @@ describe('a backfill reservation', () => {
   test('does not lead a whole queue to a bad host', () => {
     const lab = createBadLab();
     lab.cluster.ask('policy.set', { policy: 'fcfs', strict: true });
-    const ids = lab.submitArray({ timeoutSeconds: 10, resources: { cpus: 2 } });
+    const ids = lab.submitArray({ timeoutSeconds: 10, resources: { cpus: 2 }, ...RETRY });
     lab.cluster.run(25_000);
     // Three make it suspect, and one more may have reserved it by then.
     expect(lab.agents[0]!.started.length).toBeLessThanOrEqual(4);
@@ -307,9 +346,10 @@ describe('the problem', () => {
 
   test('outlasts a failover, until an operator clears it', () => {
     const { cluster, master, listProblems } = createNamed();
+    const before = listProblems();
     const next = cluster.failOver(master);
     cluster.run(2_000);
-    expect(listProblems()).toEqual(naming(0));
+    expect([before, listProblems()]).toEqual([naming(0), before]);
     cluster.ask('cluster.undrain', { agentId: getAgentId(0) });
     expect(listProblems()).toEqual([]);
     cluster.failOver(next);
@@ -317,13 +357,15 @@ describe('the problem', () => {
     expect(listProblems()).toEqual([]);
   });
 
-  test.each([
-    ['a job that is pinned there', pinTo(0), 3_000],
-    ['a job that is let through after a pause', { array: { indices: '1-30' } }, 20_000],
-  ])('is cleared by %s', (_, request, withinMs) => {
-    const { cluster, listProblems } = createNamed();
-    cluster.submit({ name: 'job', ...request });
-    cluster.run(withinMs);
+  test('keeps jobs away for good, until one that is pinned there succeeds', () => {
+    const { cluster, agents, listProblems } = createNamed();
+    const before = agents[0]!.started.length;
+    cluster.run(100_000);
+    cluster.submit({ name: 'job', array: { indices: '1-30' } });
+    cluster.run(20_000);
+    expect([agents[0]!.started.length, listProblems()]).toEqual([before, naming(0)]);
+    cluster.submit({ name: 'job', ...pinTo(0) });
+    cluster.run(3_000);
     expect(listProblems()).toEqual([]);
   });
 
@@ -343,14 +385,14 @@ describe('the problem', () => {
 
 describe("a job's own fault", () => {
   test.each<[Request, Failure, number]>([
-    [{}, exit, 2],
-    [{}, failures['no start'], 2],
-    [{}, { ...exit, failedWithHost: true }, 2],
-    [{ requeue: false }, exit, 1],
-    [{ timeoutSeconds: 60 }, { ...timeout, used: { cpuSeconds: 1 } }, 2],
-    [{ timeoutSeconds: 60 }, { ...timeout, used: { cpuSeconds: 50 } }, 1],
-    [{ timeoutSeconds: 60, timeoutWarning: { signal: 'SIGUSR1', beforeSeconds: 10 } }, timeout, 1],
+    [{}, exit, 1],
+    [{}, failures.signal, 1],
+    [{}, { ...exit, failedWithHost: true }, 1],
+    [{ timeoutSeconds: 60 }, { ...timeout, used: { cpuSeconds: 0 } }, 1],
+    [{ retry: { attempts: 1 } }, exit, 1],
     [{ retry: { attempts: 3, delaySeconds: 0 } }, exit, 3],
+    [{ retry: { attempts: 3, delaySeconds: 0 } }, { ...exit, failedWithHost: true }, 3],
+    [{}, failures['no start'], 2],
   ])('with %j and %j launches it %i times, without a delay or blame', (request, failure, count) => {
     const lab = createLab();
     lab.fail = () => failure;
@@ -363,86 +405,93 @@ describe("a job's own fault", () => {
   test('blames no host if two jobs are flaky', () => {
     const lab = createLab();
     lab.fail = (host) => (host === 0 && lab.agents[0]!.started.length <= 2 ? exit : undefined);
-    const ids = [1, 2, 3, 4, 5, 6].map(() => lab.cluster.submit({ name: 'job' }));
-    lab.cluster.run(10_000);
-    expect([lab.listEnds(ids), lab.listProblems()]).toEqual([['TASK_FINISHED'], []]);
+    const ids = lab.submitArray();
+    lab.cluster.run(20_000);
+    expect([lab.listFailed(ids).length, lab.listProblems()]).toEqual([2, []]);
   });
 
-  test.each<[string, number, Request, number]>([
-    ['has no siblings', 3, {}, 15_000],
-    ['is on the only host', 1, {}, 20],
-    ['is pinned', 3, pinTo(1), 20],
-  ])('ends a job at once that %s', (_, hostCount, request, afterMs) => {
-    const lab = createLab(hostCount);
-    lab.fail = () => ({ ...exit, afterMs });
-    const id = lab.cluster.submit({ name: 'job', ...request });
-    lab.cluster.run(afterMs + 500);
-    expect(lab.cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', attempts: 1 });
-  });
-
-  test("is not assumed after a user's signal, which ends the job", () => {
-    const lab = createLab();
-    lab.fail = () => failures.signal;
-    const taskId = lab.cluster.submit({ name: 'job' });
-    lab.cluster.run(200);
-    lab.cluster.ask('task.signal', { taskId, signal: 'SIGTERM' });
-    lab.cluster.run(2_000);
-    expect(lab.cluster.get(taskId)).toMatchObject({ state: 'TASK_FAILED', attempts: 1 });
-  });
-
-  test('waits for a busy host across a failover, but not for one that is drained', () => {
+  test('blames no host if its owner corrects it, and costs the correction one pause', () => {
     const lab = createLab(2);
     const { cluster } = lab;
-    lab.fail = (_host, _id, name) => (name === 'long' ? { ...exit, afterMs: 1e6 } : exit);
-    cluster.submit({ name: 'long', resources: { cpus: 2 }, ...pinTo(1) });
-    const id = cluster.submit({ name: 'job' });
-    cluster.run(1_000);
-    cluster.failOver(lab.master);
-    cluster.run(40_000);
-    expect(cluster.get(id)).toMatchObject({ state: 'TASK_QUEUED', attempts: 1 });
-    cluster.ask('cluster.drain', { agentId: getAgentId(1) });
-    cluster.run(31_000);
-    expect(cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', attempts: 2 });
+    lab.fail = (_host, _id, name) => ({ typo: exit, long: { afterMs: 1e7 } })[name];
+    cluster.submit({ name: 'long', ...pinTo(1) });
+    cluster.run(100_000);
+    for (const _ of [1, 2, 3]) {
+      cluster.submit({ name: 'typo', resources: { cpus: 2 } });
+      cluster.run(12_000);
+    }
+    const small = [1, 2].map(() => cluster.submit({ name: 'job' }));
+    const large = cluster.submit({ name: 'job', resources: { cpus: 2 } });
+    cluster.run(10_000);
+    expect([lab.listEnds(small), lab.listProblems()]).toEqual([['TASK_FINISHED'], []]);
+    cluster.run(15_000);
+    expect(lab.listEnds([large])).toEqual(['TASK_FINISHED']);
+  });
+
+  test('ends a job at once, although the other host is busy', () => {
+    const lab = createLab(2);
+    lab.fail = (_host, _id, name) => (name === 'long' ? { afterMs: 1e7 } : exit);
+    lab.cluster.submit({ name: 'long', resources: { cpus: 2 }, ...pinTo(1) });
+    const id = lab.cluster.submit({ name: 'job' });
+    lab.cluster.run(500);
+    expect(lab.cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', attempts: 1 });
   });
 });
 
-test.each([
-  [true, 2],
-  [false, 1],
-])('a lone job that times out, after an outage of its directory (%s)', (hasOutage, attempts) => {
-  const lab = createLab(1);
-  const [agent] = lab.agents;
-  const cwd = '/home/ada';
-  agent!.directories.set(cwd, '1:2:3');
-  lab.fail = () => failures.hang;
-  const id = lab.cluster.submit({ name: 'job', cwd, cwdMarker: '1:2:3' });
-  lab.cluster.run(5_000);
-  if (hasOutage) agent!.obstacle = { kind: 'directory', path: cwd, message: 'no answer' };
-  lab.cluster.run(20_000);
-  agent!.obstacle = undefined;
-  lab.cluster.run(110_000);
-  expect(lab.cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', attempts });
+describe('a retry', () => {
+  /** A long job fills one of two hosts, and a job with a retry then fails on the other. */
+  function failBesideLongJob(laterMs: number) {
+    const lab = createLab(2);
+    const { cluster } = lab;
+    lab.fail = (_host, _id, name) => (name === 'long' ? { afterMs: 1e9 } : exit);
+    cluster.submit({ name: 'long', resources: { cpus: 2 }, ...pinTo(1) });
+    cluster.run(laterMs);
+    const id = cluster.submit({ name: 'job', ...RETRY });
+    cluster.run(40_000);
+    return { cluster, getTask: () => cluster.get(id) };
+  }
+
+  test('returns to its host if the others are full of unrelated jobs', () => {
+    const { getTask } = failBesideLongJob(100_000);
+    expect(getTask()).toMatchObject({ state: 'TASK_FAILED', attempts: 2 });
+  });
+
+  test('waits for the host of a job that was submitted with it, unless that is drained', () => {
+    const { cluster, getTask } = failBesideLongJob(0);
+    expect(getTask()).toMatchObject({ state: 'TASK_QUEUED', attempts: 1 });
+    cluster.ask('cluster.drain', { agentId: getAgentId(1) });
+    cluster.run(31_000);
+    expect(getTask()).toMatchObject({ state: 'TASK_FAILED', attempts: 2 });
+  });
+
+  test('waits a day at most', () => {
+    const { cluster, getTask } = failBesideLongJob(0);
+    const skipHours = (hours: number) => {
+      cluster.world.clock.wallOffsetMs += hours * 3_600_000;
+      cluster.run(31_000);
+    };
+    skipHours(23);
+    expect(getTask()).toMatchObject({ state: 'TASK_QUEUED', attempts: 1 });
+    skipHours(1);
+    expect(getTask()).toMatchObject({ state: 'TASK_FAILED', attempts: 2 });
+  });
 });
 
-test('a second try waits a day at most for a host that stays full', () => {
-  const cluster = new SmallCluster();
-  const master = cluster.master('m1');
-  cluster.lead(master);
-  const full = cluster.agent('a1', master);
-  cluster.run(1_000);
-  cluster.submit({ name: 'endless', resources: { cpus: 4 } });
-  cluster.run(1_000);
-  full.run(full.started[0]!);
-  const bad = cluster.agent('a2', master);
-  bad.onLaunch = ({ attemptId }) => bad.status(attemptId, 'TASK_FAILED', failures['no start']);
-  const id = cluster.submit({ name: 'job' });
-  cluster.run(1_000);
-  const skipHours = (hours: number) => {
-    cluster.world.clock.wallOffsetMs += hours * 3_600_000;
-    cluster.run(31_000);
-  };
-  skipHours(23);
-  expect(cluster.get(id)).toMatchObject({ state: 'TASK_QUEUED', attempts: 1 });
-  skipHours(1);
-  expect(cluster.get(id)).toMatchObject({ state: 'TASK_FAILED', attempts: 2 });
-});
+test.each([true, false])(
+  'a job that times out runs once, and its message names an outage of its directory (%s)',
+  (hasOutage) => {
+    const lab = createLab(1);
+    const [agent] = lab.agents;
+    const cwd = '/home/ada';
+    agent!.directories.set(cwd, '1:2:3');
+    lab.fail = () => failures.hang;
+    const id = lab.cluster.submit({ name: 'job', cwd, cwdMarker: '1:2:3' });
+    lab.cluster.run(5_000);
+    if (hasOutage) agent!.obstacle = { kind: 'directory', path: cwd, message: 'no answer' };
+    lab.cluster.run(20_000);
+    agent!.obstacle = undefined;
+    lab.cluster.run(40_000);
+    const { state, attempts, message = '' } = lab.cluster.get(id);
+    expect([state, attempts, message.includes('outage')]).toEqual(['TASK_FAILED', 1, hasOutage]);
+  },
+);

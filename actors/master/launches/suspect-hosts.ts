@@ -2,9 +2,9 @@
  * Finds a bad host by comparing it with the others, whatever is wrong with it (decision 157).
  *
  * A host is *suspect* for one owner once several of their tasks have failed there in a row. Their
- * other tasks then avoid it for a while. That is a guess, and costs only time. The host is a
- * problem in `status` only when those tasks have succeeded elsewhere, in the second tries that
- * framework/tasks/lifecycle/second-tries.ts gives them.
+ * other tasks then avoid it for a while. That is a guess, and costs only time. When others of
+ * theirs have succeeded elsewhere meanwhile, the host is *named* in `status`, and is avoided until
+ * one of their tasks succeeds there, or an operator clears it.
  */
 import { z } from 'zod';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
@@ -13,29 +13,28 @@ import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
-import {
-  type EndedRun,
-  SUSPECT_REASON,
-  type SuspectHosts,
-} from '../../client/system/launch-host.ts';
+import { type JobRun, SUSPECT_REASON, type SuspectHosts } from '../../client/system/launch-host.ts';
 import { RecordStore, ROOT } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
-/** So many failures in a row make a host suspect, and so much evidence makes it a problem. */
-const THRESHOLD = 3;
+/** So many failures in a row make a host suspect. */
+const FAILURES_MIN = 3;
+/** So many successes elsewhere name a suspect host. */
+const SUCCESSES_MIN = 2;
+/** A job that is submitted later than this after the last failure may be a corrected one. */
+const UNCORRECTED_MS = 10_000;
 /** A suspect host is avoided for 30 s. Each time that it fails again, that doubles, up to 16 min. */
 const FIRST_PAUSE_MS = 30_000;
 const PAUSE_MAX_MS = 960_000;
-/** The durations of two short attempts may differ by this much on sound hosts. */
-const LAUNCH_JITTER_MS = 2_000;
 const TICK_INTERVAL_MS = 1_000;
-const SUSPICIONS_MAX = 10_000;
-const FAILURES_MAX = 100;
-/** With the longest names, this many still fit in a znode. */
-const PROBLEMS_STORED_MAX = 500;
+const OWNERS_MAX = 10_000;
+/** A host fails three jobs and those that it runs at once, so few hosts can reach this. */
+const FAILURES_MAX = 500;
+/** With the most failures and the longest names, this many still fit in a znode. */
+const PROBLEMS_STORED_MAX = 100;
 /** Joins the parts of a key. No name has a line feed. */
 const SEPARATOR = '\n';
 
@@ -44,26 +43,34 @@ const storedSuspicion = z.object({
   hostname: z.string(),
   /** The wall time at which the first of the failed attempts was launched. */
   sinceMs: z.number(),
-  /** How many of the failed tasks have succeeded elsewhere, and the number of the first. */
-  succeeded: z.number(),
+  /** The number of the first task that has failed. */
   example: z.string(),
-  /** Like `succeeded`, except that a task which has hung here counts twice. */
-  evidence: z.number(),
+  /** The numbers of the tasks that their failure here has ended. */
+  failedTasks: z.array(z.string()).default([]),
+  /** Release 1.4 requires these two counts, and names the host by the second. */
+  succeeded: z.number().default(SUCCESSES_MIN),
+  evidence: z.number().default(FAILURES_MIN),
 });
 
 /** The failures of one owner's tasks on one host, since the last success there. */
 interface Suspicion extends z.output<typeof storedSuspicion> {
-  /** The failures that no second try has explained yet, with their duration, by task number. */
-  readonly failures: Map<string, number>;
+  /** The numbers of the tasks that have failed here, and on no other host. */
+  readonly failures: Map<string, true>;
+  /** Undefined only for a named host that an earlier leader has found. */
+  lastFailure?: { readonly run: JobRun; readonly atMs: number };
+  /** The earliest submitted jobs that have succeeded elsewhere: `SUCCESSES_MIN` at most, in order. */
+  successes: readonly JobRun[];
+  isNamed: boolean;
   pauseMs: number;
-  /** In monotonic time. */
-  avoidedUntilMs: number;
+  /** The end of the current pause, in monotonic time. */
+  pausedUntilMs: number | undefined;
 }
 
 export class SuspectHostTracker implements SuspectHosts {
   private readonly clock: Clock;
   private readonly agents: AgentRegistry;
-  private readonly suspicions = new BoundedMap<string, Suspicion>(SUSPICIONS_MAX);
+  /** By owner and hostname. No inner map is empty. */
+  private readonly suspicions = new BoundedMap<string, Map<string, Suspicion>>(OWNERS_MAX);
   /**
    * By owner: the key in `agents.avoided` of the agents that their tasks avoid now. Its parts are the
    * owner and the hosts.
@@ -80,11 +87,11 @@ export class SuspectHostTracker implements SuspectHosts {
     this.agents = agents;
   }
 
-  /** Only problems are stored. A new leader avoids such a host again after its next failure. */
+  /** Only named hosts are stored. */
   recover(reader: RecordReader): void {
     this.znode.recover(reader, ROOT, (stored) => {
       this.storedJson = JSON.stringify(stored);
-      for (const one of z.array(storedSuspicion).parse(stored)) this.add(one);
+      for (const one of z.array(storedSuspicion).parse(stored)) this.add(one).isNamed = true;
     });
   }
 
@@ -112,85 +119,117 @@ export class SuspectHostTracker implements SuspectHosts {
     return this.avoidedKeys.get(owner)?.split(SEPARATOR).slice(1) ?? [];
   }
 
-  recordFailure({ owner, task, stagedAtMs, durationMs }: EndedRun, hostname: string): number {
+  recordFailure(run: JobRun, hostname: string): number {
+    const { owner, task, stagedAtMs } = run;
     const suspicion =
-      this.suspicions.get(toKey(owner, hostname)) ??
-      this.add({ owner, hostname, sinceMs: stagedAtMs, succeeded: 0, example: '', evidence: 0 });
+      this.find(owner, hostname) ??
+      this.add(storedSuspicion.parse({ owner, hostname, sinceMs: stagedAtMs, example: task }));
     const { failures } = suspicion;
-    failures.set(task, durationMs);
-    const nowMs = this.clock.monotonicMs();
+    failures.set(task, true);
+    suspicion.lastFailure = { run, atMs: this.clock.wallMs() };
     // Tasks that were sent there before the pause began must not lengthen it.
-    if (countFailures(suspicion) >= THRESHOLD && suspicion.avoidedUntilMs <= nowMs) {
-      suspicion.avoidedUntilMs = nowMs + suspicion.pauseMs;
+    if (failures.size >= FAILURES_MIN && suspicion.pausedUntilMs === undefined) {
+      suspicion.pausedUntilMs = this.clock.monotonicMs() + suspicion.pauseMs;
       suspicion.pauseMs = Math.min(2 * suspicion.pauseMs, PAUSE_MAX_MS);
       this.publish();
     }
-    return countFailures(suspicion);
+    return failures.size;
   }
 
-  withdrawFailure({ owner, task }: EndedRun, hostname: string): void {
-    const suspicion = this.suspicions.get(toKey(owner, hostname));
-    if (!suspicion?.failures.delete(task) || countFailures(suspicion) !== THRESHOLD - 1) return;
-    suspicion.avoidedUntilMs = 0;
+  recordFinalFailure({ owner, task }: JobRun, hostname: string): void {
+    const suspicion = this.find(owner, hostname);
+    if (!suspicion?.failures.has(task)) return;
+    suspicion.failedTasks = [...new Set([...suspicion.failedTasks, task])].slice(-FAILURES_MAX);
+  }
+
+  withdrawFailure({ owner, task }: JobRun, hostname: string): void {
+    const suspicion = this.find(owner, hostname);
+    if (!suspicion?.failures.delete(task) || suspicion.failures.size !== FAILURES_MIN - 1) return;
+    suspicion.isNamed = false;
+    suspicion.pausedUntilMs = undefined;
     suspicion.pauseMs = FIRST_PAUSE_MS;
     this.publish();
   }
 
-  confirmFailure({ owner, task, durationMs }: EndedRun, hostname: string): void {
-    const suspicion = this.suspicions.get(toKey(owner, hostname));
-    const failedAfterMs = suspicion?.failures.get(task);
-    if (suspicion === undefined || failedAfterMs === undefined) return;
-    suspicion.failures.delete(task);
-    suspicion.succeeded += 1;
-    suspicion.example ||= task;
-    // A host on which tasks hang stays full, so the others may empty the queue before a third task
-    // fails there. A task that is merely flaky does not take much longer to fail than to succeed.
-    suspicion.evidence += failedAfterMs > 2 * durationMs + LAUNCH_JITTER_MS ? 2 : 1;
-    if (isProblem(suspicion)) this.publish();
-  }
-
-  recordSuccess({ owner, stagedAtMs }: EndedRun, hostname: string): void {
-    const key = toKey(owner, hostname);
-    const suspicion = this.suspicions.get(key);
-    // An earlier task may have loaded all that it needs before the host broke.
-    if (suspicion === undefined || stagedAtMs < suspicion.sinceMs) return;
-    this.suspicions.delete(key);
-    if (countFailures(suspicion) >= THRESHOLD || isProblem(suspicion)) this.publish();
+  recordSuccess(run: JobRun): void {
+    for (const suspicion of this.suspicions.get(run.owner)?.values() ?? []) {
+      if (!run.hostnames.includes(suspicion.hostname))
+        suspicion.successes = [...suspicion.successes.filter(({ task }) => task !== run.task), run]
+          .sort((one, other) => one.submittedAtMs - other.submittedAtMs)
+          .slice(0, SUCCESSES_MIN);
+      // An earlier task may have loaded all that it needs before the host broke.
+      else if (run.stagedAtMs >= suspicion.sinceMs) this.remove(suspicion);
+    }
   }
 
   /** An operator has repaired the host, or does not believe that it is bad. */
   clear(hostname: string): void {
-    for (const [key, suspicion] of this.suspicions)
-      if (suspicion.hostname === hostname) this.suspicions.delete(key);
-    this.publish();
+    for (const suspicion of this.list())
+      if (suspicion.hostname === hostname) this.remove(suspicion);
   }
 
-  /** Ends the pauses that are over, and covers the agents that have registered since. */
-  tick(): void {
+  /** Names hosts, ends the pauses that are over, and covers the agents that have registered since. */
+  tick(listRunningBeside: (run: JobRun) => Iterable<JobRun>): void {
     const nowMs = this.clock.monotonicMs();
     if (nowMs < this.tickDueMs || this.suspicions.size === 0) return;
     this.tickDueMs = nowMs + TICK_INTERVAL_MS;
+    for (const suspicion of this.list()) {
+      const { hostname, lastFailure, pausedUntilMs, successes, isNamed } = suspicion;
+      if (isNamed || pausedUntilMs === undefined) continue;
+      const { run, atMs } = lastFailure!;
+      const hasEvidence =
+        successes.length === SUCCESSES_MIN &&
+        successes.at(-1)!.submittedAtMs <= atMs + UNCORRECTED_MS;
+      if (!hasEvidence && nowMs < pausedUntilMs) continue;
+      const running = [...listRunningBeside(run)];
+      const isHere = ({ hostnames }: JobRun) => hostnames.includes(hostname);
+      // A job has started here after the last failure, as happens when all hosts are suspect. We
+      // wait for its result, because the first jobs of a queue may be the only faulty ones.
+      suspicion.isNamed =
+        hasEvidence && !running.some((one) => isHere(one) && one.stagedAtMs >= atMs);
+      if (nowMs < pausedUntilMs) continue;
+      // Long jobs take hours to show that they succeed elsewhere, and each pause that ends meanwhile
+      // would cost further jobs.
+      suspicion.pausedUntilMs = running.every(isHere) ? undefined : nowMs + FIRST_PAUSE_MS;
+    }
     this.publish();
   }
 
+  private find(owner: string, hostname: string): Suspicion | undefined {
+    return this.suspicions.get(owner)?.get(hostname);
+  }
+
+  private list(): Suspicion[] {
+    return [...this.suspicions.values().flatMap((byHost) => byHost.values())];
+  }
+
   private add(stored: z.output<typeof storedSuspicion>): Suspicion {
-    const { suspicions } = this;
-    const suspicion = {
+    const suspicion: Suspicion = {
       ...stored,
-      failures: new BoundedMap<string, number>(FAILURES_MAX),
+      failures: new BoundedMap(FAILURES_MAX),
+      successes: [],
+      isNamed: false,
       pauseMs: FIRST_PAUSE_MS,
-      avoidedUntilMs: 0,
+      pausedUntilMs: undefined,
     };
-    suspicions.set(toKey(stored.owner, stored.hostname), suspicion);
+    const byHost = this.suspicions.get(stored.owner) ?? new Map<string, Suspicion>();
+    this.suspicions.set(stored.owner, byHost.set(stored.hostname, suspicion));
     return suspicion;
+  }
+
+  private remove(suspicion: Suspicion): void {
+    const { owner, hostname } = suspicion;
+    const byHost = this.suspicions.get(owner)!;
+    byHost.delete(hostname);
+    if (byHost.size === 0) this.suspicions.delete(owner);
+    if (isAvoided(suspicion)) this.publish();
   }
 
   /** Brings the allocator, `status` and the znode up to date with the suspicions. */
   private publish(): void {
-    const { agents, clock } = this;
-    const all = [...this.suspicions.values()];
-    const avoided = all.filter(({ avoidedUntilMs }) => avoidedUntilMs > clock.monotonicMs());
-    const problems = all.filter(isProblem);
+    const { agents } = this;
+    const avoided = this.list().filter(isAvoided);
+    const problems = avoided.filter(({ isNamed }) => isNamed);
     // A request avoids suspect hosts only if another host can run it. When a further host becomes
     // suspect, that may no longer hold, and the request would fit nowhere. So the key lists the
     // hosts: a constraint with an earlier key excludes no agent, and its task is judged again when
@@ -222,15 +261,15 @@ function toKey(first: string, second: string): string {
   return `${first}${SEPARATOR}${second}`;
 }
 
-function countFailures({ failures, evidence }: Suspicion): number {
-  return failures.size + evidence;
-}
-
-function isProblem({ evidence }: Suspicion): boolean {
-  return evidence >= THRESHOLD;
+function isAvoided({ isNamed, pausedUntilMs }: Suspicion): boolean {
+  return isNamed || pausedUntilMs !== undefined;
 }
 
 /** Every user may read this, so it has no message of a task, which could name a private path. */
-function describeProblem({ owner, succeeded, example }: Suspicion, agentId: AgentId): string {
-  return `${succeeded} tasks of ${owner} have failed there in a row, and then succeeded on other hosts. See "mesozoo explain ${example}", repair the host, and run "mesozoo agent undrain ${getAgentName(agentId)}"`;
+function describeProblem({ owner, example, failedTasks }: Suspicion, agentId: AgentId): string {
+  const retry =
+    failedTasks.length > 0
+      ? `. To run the tasks again that have failed there: "mesozoo retry ${failedTasks.join(' ')}"`
+      : '';
+  return `tasks of ${owner} have failed there in a row, while others succeeded on other hosts. See "mesozoo explain ${example}", repair the host, and run "mesozoo agent undrain ${getAgentName(agentId)}"${retry}`;
 }

@@ -8,22 +8,26 @@ const ADJUSTMENT_MAX = 1000;
 const DISTANCE_FROM_AGENT_MIN = 250;
 const agentAdjustment = Math.max(0, Number(read('/proc/self/oom_score_adj')));
 /** That of all ordinary tasks while revocable ones run, and the lowest of any task. */
-export const PROTECTED_OOM_ADJUSTMENT = Math.min(
+const PROTECTED_OOM_ADJUSTMENT = Math.min(
   ADJUSTMENT_MAX,
   agentAdjustment + DISTANCE_FROM_AGENT_MIN,
 );
 
-/**
- * Returns the task's `oom_score_adj`. The kernel kills the process with the highest sum of this
- * value and its share, in thousandths, of the memory that has run out (`sharedMiB`). As in
- * Kubernetes, the sum for a task with a limit therefore stays below that of any task without one,
- * unless the limit is most of that memory.
- */
+/** Returns the `oom_score_adj` with which a task starts: its memory limit is protected. */
 export function computeOomAdjustment(
   { cgroupLimits, isRevocable }: Pick<LaunchSpec, 'cgroupLimits' | 'isRevocable'>,
-  sharedMiB = totalmem() / MIB,
+  sharedMiB?: number,
 ): number {
-  if (isRevocable) return ADJUSTMENT_MAX;
-  const share = (cgroupLimits?.memMiBMax ?? 0) / sharedMiB;
-  return Math.max(PROTECTED_OOM_ADJUSTMENT, Math.floor(ADJUSTMENT_MAX * (1 - share)));
+  return toOomAdjustment(isRevocable ? 0 : (cgroupLimits?.memMiBMax ?? 0), sharedMiB);
+}
+
+/**
+ * The kernel kills the process with the highest sum of `oom_score_adj` and its share, in
+ * thousandths, of the memory that has run out (`sharedMiB`). As in Kubernetes, the sum for a process
+ * within `protectedMiB` therefore stays below that of any without protection, unless `protectedMiB`
+ * is most of that memory.
+ */
+export function toOomAdjustment(protectedMiB: number, sharedMiB = totalmem() / MIB): number {
+  const adjustment = Math.floor(ADJUSTMENT_MAX * (1 - protectedMiB / sharedMiB));
+  return Math.max(PROTECTED_OOM_ADJUSTMENT, adjustment);
 }

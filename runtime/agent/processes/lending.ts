@@ -1,8 +1,6 @@
 /** Implements the Lending port on Linux. */
 import type { HostLoad, Lending } from '#actors/ports/lending.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
-import { tryToWrite } from '../cgroups/files.ts';
-import { computeOomAdjustment, PROTECTED_OOM_ADJUSTMENT } from '../cgroups/oom-score.ts';
 import {
   hasRunnableThread,
   isHostShortOfMemory,
@@ -46,14 +44,5 @@ export class LinuxLending implements Lending {
 
   isRunnable(sandbox: string): boolean {
     return this.deps.listMembers(sandbox).some(({ pid }) => hasRunnableThread(pid));
-  }
-
-  /** Lowering the value needs no privilege, down to that of the agent. */
-  setOomRank(...[sandbox, { isProtected, memMiBMax }]: Parameters<Lending['setOomRank']>): void {
-    const adjustment = isProtected
-      ? PROTECTED_OOM_ADJUSTMENT
-      : computeOomAdjustment({ cgroupLimits: { cpus: 0, memMiBMax } }, this.deps.cgroups.sharedMiB);
-    for (const { pid } of this.deps.listMembers(sandbox))
-      tryToWrite(`/proc/${pid}/oom_score_adj`, adjustment);
   }
 }

@@ -29,6 +29,8 @@ import { wrapSocketAsPipe } from '../../net/pipe.ts';
 import { hasPeerEnd } from '../../net/tcp-ends.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
 import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
+import { tryToWrite } from '../cgroups/files.ts';
+import { toOomAdjustment } from '../cgroups/oom-score.ts';
 import { measureDirectories } from '../host/disk-usage.ts';
 import { type User, type UserLookupResult, UserResolver } from '../host/users.ts';
 import { type ProcessStat, readBootId, readKernelUnits } from '../linux/proc.ts';
@@ -148,12 +150,25 @@ export class LinuxProcesses implements Processes {
     const findRun = (sandbox: string) => findStarted(this.getSandboxPath(sandbox))?.run;
     this.lending = new LinuxLending({
       cgroups: this.hostContext.cgroups!,
-      // If nothing has started yet, `find` fences the sandbox: it makes sure that no wrapper can
-      // start a command there. That would fail a launch in progress, so we look first.
-      listMembers: (sandbox) => (findRun(sandbox) ? this.listMembers(this.find(sandbox)!) : []),
+      listMembers: (sandbox) => this.listStartedMembers(sandbox),
       getCgroupName: (sandbox) =>
         getCgroupName(findRun(sandbox) ?? `${this.getSandboxPath(sandbox)}/run.1`),
     });
+  }
+
+  /** Lowering the value needs no privilege, down to that of the agent. */
+  protectFromOom(sandbox: string, protectedMiB: number): void {
+    const adjustment = toOomAdjustment(protectedMiB, this.hostContext.cgroups?.sharedMiB);
+    for (const { pid } of this.listStartedMembers(sandbox))
+      tryToWrite(`/proc/${pid}/oom_score_adj`, adjustment);
+  }
+
+  /**
+   * If nothing has started yet, `find` fences the sandbox: it makes sure that no wrapper can start a
+   * command there. That would fail a launch in progress, so we look first.
+   */
+  private listStartedMembers(sandbox: string): readonly ProcessStat[] {
+    return findStarted(this.getSandboxPath(sandbox)) ? this.listMembers(this.find(sandbox)!) : [];
   }
 
   launch(spec: LaunchSpec, started: (result: Launched) => void): void {

@@ -16,9 +16,6 @@ import type { StoredAttempt, StoredTask } from './stored-task.ts';
 /** Allows for the drift and the rounding of an agent's clock. */
 const CLOCK_TOLERANCE = 0.99;
 
-/** In the message of a failure that is repeated without using a retry. */
-const SECOND_TRY = 'and is tried once';
-
 const failures: readonly TaskReason[] = ['REASON_COMMAND_EXITED', 'REASON_COMMAND_SIGNALLED'];
 const losses: readonly TaskReason[] = [
   'REASON_AGENT_REMOVED',
@@ -140,15 +137,13 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
   const started = attempts.filter(({ rankIds }) =>
     rankIds.every((rank) => facts.processes.has(rank)),
   );
-  const repeated = attempts.filter(({ outcome }) => outcome?.message?.includes(SECOND_TRY));
-  const excused = repeated.length + countOverlaps(task);
-  yield* validateSecondTries(task, repeated);
-  const usedMin = used - excused + (isRequeued ? 0 : count(evictions, started));
+  yield* validateAvoidedHost(task);
+  const usedMin = used + (isRequeued ? 0 : count(evictions, started));
   const partlyStarted = attempts.filter(({ rankIds }) =>
     rankIds.some((rank) => facts.processes.has(rank)),
   );
   const refusals = count(['REASON_INSUFFICIENT_RESOURCES'], partlyStarted);
-  const usedMax = used - excused + (isRequeued ? 0 : count(evictions) + refusals);
+  const usedMax = used + (isRequeued ? 0 : count(evictions) + refusals);
   yield* validateRejections(facts, task);
   const allowed = request.retry.attempts;
   if (task.isActive && usedMin >= allowed)
@@ -160,43 +155,12 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
   const isPermanent = request.retry.nonRetryableExitCodes?.includes(node.exitCode ?? 0);
   if (hasGivenUp && !isPermanent && usedMax < allowed && !node.chart.killRequested)
     yield `is ${node.state} with ${node.reason} after ${usedMax} of ${allowed} attempts`;
-  if (request.retry.backoffFactor !== undefined && excused === 0)
+  if (request.retry.backoffFactor !== undefined)
     yield* validateRetryPolicy(facts, task, count(failures));
 }
 
-/**
- * Each attempt that was given up excuses one later failure. The outcome of a gang or of a requeued
- * task may hide that an attempt was given up.
- */
-function countOverlaps({ attempts }: StoredTask): number {
-  let mayOverlap = false;
-  let count = 0;
-  for (const { rankIds, outcome } of attempts) {
-    if (mayOverlap && outcome?.message?.includes('may have run beside')) {
-      count += 1;
-      mayOverlap = false;
-    }
-    const { reason } = outcome ?? {};
-    mayOverlap ||=
-      rankIds.length > 1 || reason === 'REASON_REQUEUED' || reason === 'REASON_AGENT_REMOVED';
-  }
-  return count;
-}
-
-/**
- * One failure may be repeated without using a retry. Unless its host had a fault, that is only for
- * a task without retries, and on another host. No simulated command fails before its start.
- */
-function* validateSecondTries(task: StoredTask, repeated: readonly StoredAttempt[]) {
-  const { request, node } = task;
-  const message = repeated[0]?.outcome?.message;
-  if (message === undefined) return;
-  if (repeated.length > 1) yield `has had ${repeated.length} second tries`;
-  if (request.requeue === false) yield 'is tried again, although it must not be requeued';
-  const hadFault = message.includes(HOST_FAULT) || message.includes('after an outage');
-  if (!hadFault && (request.retry.attempts > 1 || !message.endsWith('on another host')))
-    yield `is tried again without a reason (${message})`;
-  const hosts = task.isActive ? (node.attempt!.ranks ?? [node.attempt!]) : [];
+function* validateAvoidedHost({ isActive, node }: StoredTask): Generator<string> {
+  const hosts = isActive ? (node.attempt!.ranks ?? [node.attempt!]) : [];
   if (hosts.some(({ hostname }) => hostname === node.failedOn))
     yield `is tried again on ${node.failedOn}, where it has failed`;
 }

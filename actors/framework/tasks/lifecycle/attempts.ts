@@ -35,13 +35,13 @@ import { hasBorrowed } from '../model/revocable.ts';
 import type { Attempt, Gang, Rank, Task, TransitionDetails } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { findSuspectsConstraint } from './avoided-hosts.ts';
+import type { FailedAttempts } from './failed-attempts.ts';
 import { GangController, sumUsage } from './gangs.ts';
 import {
   findLateSuccess,
   recordLateUpdate,
   restoreAsLast,
   trackGivenUp,
-  updateOverlap,
 } from './given-up-attempts.ts';
 import { listLaunched } from './launches.ts';
 import type { MetricsCollector } from './metrics.ts';
@@ -49,9 +49,9 @@ import { toPrefetchedId } from './prefetcher.ts';
 import { hasStepServers, listPrerequisites } from './prerequisites.ts';
 import type { ReservationHolders } from './reservation-holders.ts';
 import type { ResourceRequests } from './resource-requests.ts';
-import type { SecondTries } from './second-tries.ts';
 import {
   buildMasterStatus,
+  isKilledForHostMemory,
   isLive,
   recordReport,
   toDetails,
@@ -68,7 +68,7 @@ export interface AttemptControllerDeps {
   readonly metrics: MetricsCollector;
   readonly launches: LaunchHost;
   readonly requests: ResourceRequests;
-  readonly secondTries: SecondTries;
+  readonly failedAttempts: FailedAttempts;
   readonly reservationHolders: ReservationHolders;
   readonly observer: TaskObserver;
   readonly serviceHost: ServiceHost;
@@ -186,6 +186,8 @@ export class AttemptController implements LaunchListener {
     }
     const attempt = task.attempt!;
     if (loss !== undefined) attempt.loss ??= loss;
+    // The task may have had a part in the shortage, so these requeues have the bound of losses.
+    if (isKilledForHostMemory(status)) attempt.loss ??= 'single';
     // The agent has evicted a revocable attempt because the host ran out of memory. An eviction
     // uses no retry, so a task that caused the shortage itself would be requeued forever. It
     // therefore borrows no cpus again.
@@ -205,7 +207,7 @@ export class AttemptController implements LaunchListener {
     const wallSeconds = status.used?.wallSeconds;
     if (wallSeconds !== undefined)
       attempt.startedAtMs &&= Math.round((status.timestamp - wallSeconds) * 1000);
-    trackGivenUp(task, launched, status);
+    trackGivenUp(task, status);
     if (rank === undefined) this.applyStatus(task, attempt, status);
     else this.gangs.applyStatus(task, attempt as Gang, rank, status);
     this.finishAfterLateSuccess(task);
@@ -269,7 +271,6 @@ export class AttemptController implements LaunchListener {
     const atMs = clock.wallMs();
     taskStore.writeReleaseFirst(task);
     recordEarlierAttempt(task);
-    updateOverlap(task, this.deps.launches);
     task.attempts += 1;
     const attemptId = buildAttemptId(task, task.attempts);
     const placements = ranks.map(({ agentId, hostname, machineName, nodeName, resources }) => ({
@@ -353,7 +354,7 @@ export class AttemptController implements LaunchListener {
     // The master kills tasks on a drained agent by itself; just wait for the terminal update.
     const isKilledByMaster = state === 'TASK_KILLING' && task.chart.value !== 'unreachable';
     if (isKilledByMaster || !lifecycle.accepts(task, event)) return;
-    if (isEnd) this.deps.secondTries.endAttempt(task, event, details, toOrigin(attempt, status));
+    if (isEnd) this.deps.failedAttempts.endAttempt(task, event, details, toOrigin(attempt, status));
     else lifecycle.send(task, event, details);
   }
 

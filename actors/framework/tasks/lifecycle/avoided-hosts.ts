@@ -22,19 +22,13 @@ export function listAvoidingConstraints(
   task: Task,
   exclusions?: readonly Constraint[],
 ): Constraint[] {
-  // Only that host's agent can kill the earlier attempt, and it does so before it takes a launch.
-  if (task.overlap?.hasFailed) {
-    const because = 'it waits for the host on which an earlier attempt may still run';
-    return [{ attribute: 'hostname', equals: task.overlap.hostname, because }];
-  }
   return listOwnExclusions(task).concat(exclusions ?? findSuspectsConstraint(host, task) ?? []);
 }
 
 /** Returns undefined unless the task can do without the hosts that are suspect for its owner. */
 export function findSuspectsConstraint(host: LaunchHost, task: Task): Constraint | undefined {
   const suspects = host.suspects.findConstraint(task.owner);
-  // After an overlap the request names one host, and would be placed and refused there in each turn.
-  if (suspects === undefined || !isJob(task) || task.overlap?.hasFailed) return undefined;
+  if (suspects === undefined || !isJob(task)) return undefined;
   return couldRunWith(host, task, [...listOwnExclusions(task), suspects]) ? suspects : undefined;
 }
 

@@ -12,10 +12,11 @@ import type { Used } from '#protocol/tasks/task-views.ts';
 import type { TaskEventType } from '../model/chart.ts';
 import type { Gang, Rank, Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
+import type { FailedAttempts } from './failed-attempts.ts';
 import { killLaunches } from './launches.ts';
 import { hasStepServers, listPrerequisites } from './prerequisites.ts';
-import type { SecondTries } from './second-tries.ts';
 import {
+  isKilledForHostMemory,
   isLive,
   isLostWithAgent,
   recordReport,
@@ -29,7 +30,7 @@ export interface GangControllerDeps {
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
   readonly launches: LaunchHost;
-  readonly secondTries: SecondTries;
+  readonly failedAttempts: FailedAttempts;
   /** All ranks have started. */
   readonly started: (task: Task, atMs: number) => void;
 }
@@ -46,7 +47,7 @@ export class GangController {
     const isMain =
       (task.request.gang?.endsWithFirst || task.request.gang?.mpi) && rank === gang.ranks[0];
     const endsAll = rank.state !== 'TASK_FINISHED' || isMain;
-    const isCause = gang.firstFailure === undefined || explainsFailure(task, gang, status);
+    const isCause = gang.firstFailure === undefined || explainsFailure(gang, status);
     if (!isLive(rank) && endsAll) {
       if (isCause) this.recordFirstFailure(task, gang, rank, status);
       else if (status.failed_with_host) this.recordHostFault(gang, rank, status);
@@ -89,8 +90,8 @@ export class GangController {
 
   /**
    * One rank's command has failed, we have killed the others, and one of those now reports a fault
-   * of its host. That fault probably caused the first failure, so the attempt counts as failed with
-   * that host.
+   * of its host. That fault probably caused the first failure, so `explain` names it, and a retry
+   * avoids that host.
    */
   private recordHostFault(gang: Gang, rank: Rank, status: TaskStatus): void {
     const { event, details } = gang.firstFailure!;
@@ -115,7 +116,7 @@ export class GangController {
         const event = this.mustCountRefusal(task, gang) ? 'ATTEMPT_LOST' : firstFailure.event;
         const cause = { ...firstFailure.details, atMs: details.atMs };
         const { origin = { hostname: gang.hostname } } = firstFailure;
-        this.deps.secondTries.endAttempt(task, event, cause, origin);
+        this.deps.failedAttempts.endAttempt(task, event, cause, origin);
       }
       return;
     }
@@ -155,20 +156,17 @@ export class GangController {
 }
 
 /**
- * Whether a rank that was lost with its host replaces the end of another, which may be reported
+ * Whether a rank that its host has interrupted replaces the end of another, which may be reported
  * long before it. That rank may have failed without its peer, waited for it until the time limit,
  * or run the rest of a script without its step.
  */
-function explainsFailure(task: Task, { firstFailure }: Gang, status: TaskStatus): boolean {
+function explainsFailure({ firstFailure }: Gang, status: TaskStatus): boolean {
   const { event, details } = firstFailure!;
   const mayBeConsequence =
     event === 'ATTEMPT_FINISHED' ||
     details.reason === 'REASON_MAX_COMPLETION_TIME_REACHED' ||
     details.reason?.startsWith('REASON_COMMAND_') === true;
-  const mayRunAgain =
-    task.request.requeue !== false && !task.hadSecondTry && !task.chart.context.killRequested;
-  const hasFailedWithHost = status.failed_with_host === true && status.state === 'TASK_FAILED';
-  return mayBeConsequence && (isLostWithAgent(status) || (hasFailedWithHost && mayRunAgain));
+  return mayBeConsequence && (isLostWithAgent(status) || isKilledForHostMemory(status));
 }
 
 /** Sums the ranks' usage. Memory is an upper bound, because their peaks need not coincide. */

@@ -1,10 +1,9 @@
 /**
  * What an attempt still means for its task after the master has *given it up*: its agent was
  * unreachable for too long, and its process may have gone on (decision 156). Its success ends the
- * task, unless a later attempt has started. And it may be the reason why a later attempt fails.
+ * task, unless a later attempt has started.
  */
 
-import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { StatusUpdate } from '#protocol/agents/messages.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
@@ -12,13 +11,11 @@ import { sumSpent, toAttemptView } from '../model/earlier-attempts.ts';
 import type { Attempt, Rank, Task } from '../model/task.ts';
 import { isLostWithAgent } from './statuses.ts';
 
-/** Keeps `givenUp` and `overlap` current. Call before a launch's status is applied to its task. */
-export function trackGivenUp(task: Task, launched: Attempt | Rank, status: TaskStatus): void {
+/** Keeps `givenUp` current. Call before a launch's status is applied to its task. */
+export function trackGivenUp(task: Task, status: TaskStatus): void {
   const { attemptId } = task.attempt!;
-  if (status.reason === 'REASON_AGENT_REMOVED') {
+  if (status.reason === 'REASON_AGENT_REMOVED')
     task.givenUp = { attemptId, spentBefore: task.earlier?.spent };
-    task.overlap = { agentId: launched.agentId, hostname: launched.hostname };
-  }
   // Who requeues a task wants it to run again, whatever its result was. And a later attempt that
   // has started may have truncated the output, or changed other files of the earlier one.
   const isSuperseded = task.givenUp?.attemptId !== attemptId && mayHaveStarted(status);
@@ -77,15 +74,6 @@ export function restoreAsLast(task: Task, attempt: Attempt): void {
   const spent = task.givenUp!.spentBefore ?? sumSpent({});
   task.earlier = { attempts: [...others, toAttemptView(task.attempt!)], spent };
   task.attempt = attempt;
-}
-
-/** Call before the task's next attempt is launched. */
-export function updateOverlap(task: Task, launches: LaunchHost): void {
-  const { overlap } = task;
-  // An agent kills the attempts that were given up before it becomes active again. And an attempt
-  // that was given up excuses only one failure, because its agent may never return.
-  if (overlap?.hasFailed || (overlap && !launches.isAway(overlap.agentId)))
-    task.overlap = undefined;
 }
 
 function findGivenUp({ givenUp, attempt, earlier }: Task): Attempt | undefined {

@@ -34,13 +34,12 @@ const eventsByState: Readonly<Partial<Record<TaskState, TaskEventType>>> = {
   TASK_LOST: 'ATTEMPT_LOST',
 };
 
-export function toTaskEvent(
-  { request, holdCause }: Task,
-  { state, reason, exit_code: exitCode }: TaskStatus,
-): TaskEventType {
+export function toTaskEvent({ request, holdCause }: Task, status: TaskStatus): TaskEventType {
+  const { state, reason, exit_code: exitCode } = status;
   const mayRequeue = request.requeue !== false;
   // The attempt's result was lost with the restore. The task is held, whatever retries it has.
   if (state === 'TASK_LOST' && holdCause !== undefined) return 'AGENT_LOST';
+  if (isKilledForHostMemory(status) && mayRequeue) return 'AGENT_LOST';
   if (state === 'TASK_FAILED' && isNonRetryable(request, exitCode))
     return 'ATTEMPT_FAILED_PERMANENTLY';
   const isRejected = reason !== undefined && refusalReasons.includes(reason);
@@ -58,6 +57,11 @@ export function toTaskEvent(
 
 export function isLostWithAgent({ state, reason }: Pick<TaskStatus, 'state' | 'reason'>): boolean {
   return state === 'TASK_LOST' && reason !== undefined && agentLossReasons.includes(reason);
+}
+
+/** Whether the kernel has killed the attempt within its allocation, for memory that others used. */
+export function isKilledForHostMemory({ reason, failed_with_host }: TaskStatus): boolean {
+  return reason === 'REASON_CONTAINER_LIMITATION_MEMORY' && failed_with_host === true;
 }
 
 /** Builds a status that does not come from a launch. */

@@ -172,7 +172,7 @@ export class TaskLifecycle implements TaskTransitions {
     task.requeues &&= { causes: task.requeues.causes };
     if (task.attempt !== undefined) recordRequeue(task, details);
     task.openDependencies = 0;
-    task.failedOn = task.hadSecondTry = task.endedUnblocked = undefined;
+    task.failedOn = task.wasMoved = task.endedUnblocked = undefined;
     task.restarts = (task.restarts ?? 0) + 1;
     this.leases.track(task);
     taskStore.reopened(task, before.state);
@@ -383,7 +383,7 @@ export class TaskLifecycle implements TaskTransitions {
   }
 
   private complete(task: Task): void {
-    task.heldBy = task.givenUp = task.overlap = undefined;
+    task.heldBy = task.givenUp = undefined;
     this.deps.metrics.onEnded(task);
     this.leases.untrack(task);
     this.armTimers(task);

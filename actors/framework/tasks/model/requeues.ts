@@ -1,7 +1,8 @@
 /**
  * Why a task has returned to the queue without using a retry, and the limits of that (decision
- * 158). A *loss* is an attempt that has vanished without notice, with its host or its wrapper. A
- * *rejection* is a launch that an agent has refused. The task may be the cause of either.
+ * 158). A *loss* is an attempt that has vanished without notice, with its host or its wrapper, or
+ * that the kernel has killed for its host's memory. A *rejection* is a launch that an agent has
+ * refused. The task may be the cause of either.
  */
 import { limits } from '#protocol/core/limits.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
@@ -49,7 +50,7 @@ export function describeRequeueLimit({ requeues, request, chart }: Task): string
     return undefined;
   const { losses = 0, rejections = 0 } = requeues;
   if (losses >= limits.lossesUntilHeld)
-    return `it was lost with its host or its wrapper process ${losses} times, and may be the cause`;
+    return `it was lost with its host, its wrapper process or its host's memory ${losses} times, and may be the cause`;
   return rejections >= limits.rejectionsUntilHeld
     ? `agents have rejected its launch ${rejections} times in a row`
     : undefined;

@@ -58,10 +58,10 @@ export interface StoredTaskFields {
   /** The highest priority that the owner may set, if a manager has decided it. The default is 0. */
   priorityMax?: number | undefined;
   attempts: number;
-  /** The host on which the task has last failed, and which its next attempts avoid. */
+  /** A host of `attempt`, on which that has failed or lacked memory. The next attempt avoids it. */
   failedOn?: string | undefined;
-  /** A failed attempt has been repeated without using a retry: see lifecycle/second-tries.ts. */
-  hadSecondTry?: true | undefined;
+  /** A launch has failed before its command started, and was requeued for another host. */
+  wasMoved?: true | undefined;
   /**
    * The task had met its dependencies, and ended while it was held or before its begin time. Its
    * history cannot tell, because both count as TASK_BLOCKED.
@@ -86,10 +86,9 @@ export interface StoredTaskFields {
   earlier?: EarlierAttempts;
   /**
    * The attempt that was given up with its agent, while its success would still end the task, and
-   * the usage of the attempts before it. Release 1.3 drops this field and the next, which is safe.
+   * the usage of the attempts before it.
    */
   givenUp?: { readonly attemptId: string; readonly spentBefore: Spent | undefined } | undefined;
-  overlap?: Overlap | undefined;
   requeues?: Requeues | undefined;
   /** Oldest first. An end from before the cluster version 1.2 has no entry. */
   ends?: readonly StoredEnd[] | undefined;
@@ -252,14 +251,6 @@ export interface FirstFailure {
   readonly details: TransitionDetails;
   /** Release 1.3 has not stored it. */
   readonly origin?: FailureOrigin;
-}
-
-/** Where an attempt that was given up may still run, beside the task's next one. */
-export interface Overlap {
-  readonly agentId: AgentId;
-  readonly hostname: string;
-  /** The next attempt has failed, and the task waits for this agent before it runs again. */
-  readonly hasFailed?: true;
 }
 
 /** Where an attempt has ended, and what the agent knows about the cause. */

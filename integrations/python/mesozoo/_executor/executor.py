@@ -19,7 +19,6 @@ from .._values import Duration, TaskReference, from_keywords, to_json, to_second
 from . import interrupts
 from .futures import CallFuture, Results
 from .requests import Chunk, Template, build_request
-from .runner import EXIT_RAISED
 from .tracker import Tracker
 
 Arguments = ParamSpec("Arguments")
@@ -80,9 +79,6 @@ class Executor(concurrent.futures.Executor):
         fields["resources"] = _merge(fields.get("resources", {}), resources, "resources.")
         attempts = to_json({"attempts": None if retries is None else retries + 1})
         fields["retry"] = _merge(fields.get("retry", {}), attempts, "retry.")
-        if fields["retry"].get("attempts", 1) == 1:
-            # An exception is the function's answer, so it gets no second try on another host.
-            fields["retry"].setdefault("nonRetryableExitCodes", [EXIT_RAISED])
         self._template = Template(
             fields=_merge(fields, to_json({"queue": role}), ""),
             here=here,
