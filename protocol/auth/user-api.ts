@@ -20,7 +20,6 @@ import { LOCAL_USER, USER_NAME } from './owners.ts';
  * of other users in a role. `docker`: run images, which amounts to root on the agents.
  * `route`: choose a service's Traefik rule and priority. `exceed-share`: fill more than half of a
  * table that all users share. `operate`: everything. A grant for a role also covers its descendants.
- * `image-user`, of release 1.2, allows nothing, and can only be revoked.
  */
 export const permissions = [
   'submit',
@@ -29,7 +28,6 @@ export const permissions = [
   'route',
   'exceed-share',
   'operate',
-  'image-user',
 ] as const;
 export type Permission = (typeof permissions)[number];
 

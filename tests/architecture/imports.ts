@@ -25,6 +25,8 @@ const getServiceLayer = (path: string) =>
 /** For each file of steps, the files that open its store. No other code may know an old format. */
 const STORE_OPENERS: Readonly<Record<string, readonly string[]>> = {
   'formats/coord.ts': ['actors/coord/log/identity.ts'],
+  'formats/grants.ts': ['actors/shared/auth/grants.ts'],
+  'formats/tasks.ts': ['actors/master/leadership/migration.ts'],
   'formats/services.ts': ['actors/framework/services/store/service-store.ts'],
 };
 

@@ -216,6 +216,11 @@ export interface StoredLaunch {
 export interface LaunchRecovery {
   /** Reports and skips an invalid record. */
   add(launch: StoredLaunch): void;
+  /**
+   * Returns the statuses that the task must still apply, oldest first. Undefined unless a migration
+   * has just added the launch to its task's record, where either may have been ahead of the other.
+   */
+  findBacklog(attemptId: AttemptId): readonly TaskStatus[] | undefined;
   /** For a task whose record was skipped: its agent keeps running the attempt, if it has one. */
   keepRunning(taskId: TaskId): void;
   /** Call after the last `add`, and before the first call of the LaunchHost. */

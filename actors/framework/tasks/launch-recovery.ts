@@ -1,9 +1,9 @@
 /** Recovery after a failover: gives the master the launches that the tasks' records describe. */
 import { treePaths } from '#protocol/znodes/paths.ts';
-import type { LaunchHost, StoredLaunch } from '../../client/system/launch-host.ts';
+import type { LaunchHost, LaunchRecovery, StoredLaunch } from '../../client/system/launch-host.ts';
 import { findProducers } from './files/files.ts';
 import type { AttemptController } from './lifecycle/attempts.ts';
-import { killLaunches, listLaunched } from './lifecycle/launches.ts';
+import { amendLaunches, killLaunches, listLaunched } from './lifecycle/launches.ts';
 import { buildMasterStatus, isLive } from './lifecycle/statuses.ts';
 import { toTaskInfo } from './lifecycle/translation.ts';
 import type { Task } from './model/task.ts';
@@ -34,10 +34,17 @@ export function* listStoredLaunches(task: Task, taskStore?: TaskStore): Generato
  */
 export function resumeAttempt(
   host: LaunchHost,
+  recovery: LaunchRecovery,
   attempts: AttemptController,
   task: Task,
   atMs: number,
 ): void {
+  const backlogs = listLaunched(task).map(({ attemptId }) => recovery.findBacklog(attemptId));
+  if (backlogs.some(Boolean)) {
+    for (const status of backlogs.flatMap((backlog) => backlog ?? [])) attempts.onStatus(status);
+    if (task.attempt?.firstFailure !== undefined) killLaunches(host, task);
+    if ((task.changed ?? task.attempt?.suspendedMs) !== undefined) amendLaunches(host, task);
+  }
   if (task.chart.state === 'TASK_KILLING') killLaunches(host, task);
   const message =
     task.holdCause === 'restore'

@@ -290,7 +290,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     });
     for (const array of arrays) if (array.chart.isActive) lifecycle.resumeArray(array);
     yield* forEachInSteps(active, (task) =>
-      resumeAttempt(deps.launches, attempts, task, deps.ports.clock.wallMs()),
+      resumeAttempt(deps.launches, launches, attempts, task, deps.ports.clock.wallMs()),
     );
     lifecycle.onRecovered();
     this.deps.secrets.watchUse({

@@ -8,7 +8,7 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import { RecordStore, ROOT } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
-import { filterGrants, parseGrants, toStored } from '../../shared/auth/grants.ts';
+import { filterGrants, parseGrants } from '../../shared/auth/grants.ts';
 
 export class GrantStore {
   /** By default every user may submit. */
@@ -28,13 +28,8 @@ export class GrantStore {
     return this.list.some((each) => isSame(each, grant));
   }
 
-  /** Throws BAD_REQUEST for `image-user`, and at the grant limit. */
+  /** Throws BAD_REQUEST at the grant limit. */
   add(grant: Grant): void {
-    if (grant.right === 'image-user')
-      throw new MesozooError(
-        'BAD_REQUEST',
-        `"image-user" no longer allows anything: if you trust ${grant.to} with root on the agents, grant "docker"`,
-      );
     if (this.has(grant)) return;
     if (this.list.length >= limits.grants)
       throw new MesozooError(
@@ -42,7 +37,7 @@ export class GrantStore {
         `the limit of ${limits.grants} grants has been reached: revoke some, and grant to groups instead of users`,
       );
     this.list = [...this.list, grant];
-    this.record.put(ROOT, this.list.map(toStored));
+    this.record.put(ROOT, this.list);
   }
 
   remove(grant: Grant): void {
@@ -68,7 +63,7 @@ export class GrantStore {
 
   private retain(shouldRetain: (grant: Grant) => boolean): void {
     const retained = this.list.filter(shouldRetain);
-    if (retained.length < this.list.length) this.record.put(ROOT, retained.map(toStored));
+    if (retained.length < this.list.length) this.record.put(ROOT, retained);
     this.list = retained;
   }
 }

@@ -39,6 +39,7 @@ import { SupervisorRelay } from '../relay/supervisors.ts';
 import type { SubmissionListener } from '../submissions/listener.ts';
 import { SubmissionServer } from '../submissions/server.ts';
 import { allocate, closeUnbalancedAgents } from './allocation.ts';
+import { TreeMigration } from './migration.ts';
 import { addKernelSources } from './problem-sources.ts';
 import type { RecoveredLaunches } from './recovered-launches.ts';
 import { Recovery } from './recovery.ts';
@@ -62,6 +63,7 @@ export class Leadership implements ServingLeadership {
   private readonly submissions: SubmissionServer;
   private readonly tombstones: TombstoneCollector;
   private readonly recovery: Recovery;
+  private readonly migration: TreeMigration;
   private readonly aclMigration: AclMigration;
   private readonly bundledOwner: BundledOwner;
   /** The framework that runs the tasks submitted over NATS. */
@@ -161,6 +163,7 @@ export class Leadership implements ServingLeadership {
       dispatcher: this.natsApi,
       mayServe: () => this.isRecovered && deps.master.mayLead,
     });
+    this.migration = new TreeMigration(this.kernel, options.bundled.id);
     this.recovery = new Recovery({
       client,
       cache,
@@ -186,7 +189,10 @@ export class Leadership implements ServingLeadership {
       reservations: ledger.reservations,
       bundledOwner: this.bundledOwner,
       recoveredLaunches: deps.recoveredLaunches,
-      done: () => this.bundled.recover(this.createLaunchRecovery(), () => this.begin()),
+      done: () =>
+        this.migration.run(() =>
+          this.bundled.recover(this.createLaunchRecovery(), () => this.begin()),
+        ),
     });
   }
 
@@ -312,6 +318,7 @@ export class Leadership implements ServingLeadership {
       launches.creations,
       frameworks.completions,
       this.aclMigration.takeChanges(),
+      this.migration.takeChanges(),
     ]);
   }
 
@@ -322,6 +329,7 @@ export class Leadership implements ServingLeadership {
     recoveredLaunches.attach(framework);
     return {
       add: (stored) => recoveredLaunches.addStored(stored, framework, skip),
+      findBacklog: (attemptId) => this.migration.findBacklog(attemptId),
       keepRunning: (taskId) => this.kernel.skipped.keepRunning(taskId),
       load: () => this.loadLaunches(),
     };

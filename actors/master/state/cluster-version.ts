@@ -13,6 +13,8 @@ const SOURCE = `the cluster's state in ${treePaths.root}`;
 
 export class ClusterVersionStore {
   private version = OLDEST_CLUSTER_VERSION;
+  /** The stored version, if recovery has found one below `current`. The leader then migrates the tree. */
+  outdated: string | undefined;
 
   /** Never decreases. */
   get current(): string {
@@ -20,7 +22,11 @@ export class ClusterVersionStore {
   }
 
   recover(reader: TreeReader): void {
-    reader.get(treePaths.root, (data) => this.update(data));
+    reader.get(treePaths.root, (data) => {
+      this.update(data);
+      const found = decodeClusterVersion(data);
+      if (isOlderMinorRelease(found, OLDEST_CLUSTER_VERSION)) this.outdated = found;
+    });
   }
 
   /** Calls `onRaised` after each finalization. */

@@ -111,8 +111,6 @@ test("a user who names the inboxes of others leaves room for ZooKeeper's clients
 
 test('the permission exceed-share lifts the half, and not the reserve', () => {
   const { cluster, secrets, fill } = setUp();
-  writeRecord(cluster, treePaths.grants, [
-    { to: 'ada', right: 'image-user', role: 'mesozoo-exceed-share' },
-  ]);
+  writeRecord(cluster, treePaths.grants, [{ to: 'ada', right: 'exceed-share' }]);
   expect(fill('ada', toAuth(secrets.ada)).opened).toHaveLength(36);
 });

@@ -167,20 +167,20 @@ test("without the grant, only the account's own agent pulls and runs its image",
   expect(world.call('cluster.state').imageWarnings).toEqual([]);
 });
 
-test('the grant is stored as release 1.2 can read it, whose image-user allows nothing', () => {
-  const earlier = { to: 'ada', right: 'image-user' };
-  const stored = [{ to: 'ada', right: 'submit' }, earlier];
+test('grants that were stored as image-user are read and written under their own names', () => {
+  const earlier = (role?: string) => ({ to: 'ada', right: 'image-user', role });
+  const roles = [undefined, 'lab', 'mesozoo-route', 'mesozoo-exceed-share'];
+  const stored = [{ to: 'ada', right: 'submit' }, ...roles.map(earlier)];
   world.cluster.coord.write('create', { path: treePaths.grants, data: JSON.stringify(stored) });
   setClusterVersion('1.4');
   expect(applyAsAda()).toMatchObject(refused);
-  expect(() => world.call('user.grant', earlier)).toThrow('grant "docker"');
+  expect(() => world.call('user.grant', earlier())).toThrow('right');
   expect(() => world.call('user.grant', { ...grant, role: 'lab' })).toThrow('omit the role');
   world.call('user.grant', grant);
-  world.call('user.revoke', earlier);
-  setClusterVersion('1.4');
-  expect(world.call('user.grants').grants).toEqual([stored[0], grant]);
   const { data } = world.cluster.coord.nodes.get(treePaths.grants)!;
-  expect(JSON.parse(Buffer.from(data).toString())).toMatchObject(stored);
+  expect(JSON.parse(Buffer.from(data).toString())).toEqual(
+    ['submit', 'route', 'exceed-share', 'docker'].map((right) => ({ to: 'ada', right })),
+  );
 });
 
 test.each(['app', undefined])(
