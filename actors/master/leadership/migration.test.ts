@@ -114,9 +114,9 @@ test('after a failure at any write, the next leader completes the migration and 
     cluster.lead(next);
     cluster.follow(next);
     cluster.run(1_000);
+    cluster.coord.refuse = refuse;
     for (const attemptId of agent.attempts.keys()) agent.finish(attemptId);
     cluster.run(1_000);
-    cluster.coord.refuse = refuse;
     expect(agent.started, `after ${allowed} writes`).toHaveLength(4);
     for (const id of ids)
       expect(cluster.get(id), `task ${ids.indexOf(id)} after ${allowed} writes`).toMatchObject({
