@@ -62,7 +62,7 @@ x-agent: &agent
   <<: *mesozoo
   command: [node, actors/agent/main.ts]
   depends_on: [master-1, master-2]
-  # An agent exits as soon as its services have drained and had their grace periods. To hurry: docker compose stop -t 5
+  # An agent exits as soon as its tasks have had their warnings, drains and grace periods. To hurry: docker compose stop -t 5
   stop_grace_period: 2h
 
 x-agent-environment: &agent-environment

@@ -72,7 +72,8 @@ const clusterCommands: CommandTable = {
 
 // No top-level await: the bundle is CommonJS.
 void runCommandLine(process.argv.slice(2), platform, clusterCommands).then((exitCode) => {
-  process.exitCode = exitCode;
+  // A command may have printed an error, and gone on.
+  if (exitCode !== 0) process.exitCode = exitCode;
   // On a natural exit Node removes the signal handlers first, so a SIGTERM that the command ignores
   // would kill it.
   process.once('beforeExit', () => process.exit());

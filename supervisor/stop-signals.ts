@@ -12,7 +12,7 @@ import { KEEP_TASKS_SIGNAL, type TaskStopPolicy } from './core/stop-policy.ts';
 const SAME_SIGNAL_MS = 500;
 
 /**
- * Calls `onStop` for the first signal. While services stop, a second Ctrl-C hurries them, and other
+ * Calls `onStop` for the first signal. While tasks stop, a second Ctrl-C hurries them, and other
  * signals, such as that of a second `mesozoo down`, change nothing. Otherwise a second signal exits
  * the process immediately.
  */

@@ -190,7 +190,7 @@ export class Supervisor {
   /** An error during the stop is only printed: the stop goes on, and keeps its exit code. */
   private fail(error: Error): void {
     if (!this.lifecycle.trySend({ type: 'FAILED', error }))
-      this.context.reporter.error(error.stack ?? String(error));
+      this.context.reporter.warn(error.stack ?? String(error));
   }
 
   /** If the previous release cannot be started either, the children must still be stopped. */
@@ -204,7 +204,7 @@ export class Supervisor {
 
   private onChildExit(exit: ChildExit): void {
     if (this.context.stopping.aborted) return;
-    this.context.reporter.error(formatExit(exit));
+    this.context.reporter.warn(formatExit(exit));
     this.lifecycle.trySend({
       type: 'CHILD_EXITED',
       isFatal: exit.restartInMs === undefined,
@@ -238,10 +238,11 @@ export class Supervisor {
     }, tasks);
     await this.follower.follow(stopped, 'Ctrl-C or "mesozoo down --now"');
     recorder.clear();
+    const agents = tasks === 'keepTasks' ? [] : listAgents(data);
     if (tasks === 'keepTasks')
       reporter.line('    tasks keep running; the next start recovers them');
-    else reportStoppedTasks(reporter, data, listAgents(data), sinceMs);
-    reportStopped(reporter, data, sinceMs, formatPath(data.path));
+    else reportStoppedTasks(reporter, data, agents, sinceMs);
+    reportStopped(reporter, data, agents, sinceMs, formatPath(data.path));
   }
 }
 

@@ -49,7 +49,7 @@ async function start(natsPort: number, anonymous: 'auto' | 'on' = 'auto'): Promi
     { onExit: ({ status }) => reports.push(status), onChange: () => undefined },
   );
   const report = (...texts: (string | undefined)[]) => void reports.push(texts.join(' '));
-  const reporter = { error: report };
+  const reporter = { warn: report };
   logins = new LoginManager({
     data,
     cluster,

@@ -20,15 +20,15 @@ describe('a shutdown that ends the tasks', () => {
     expect(world.messages('register').at(-1)?.attempts).toEqual([]);
   });
 
-  it('caps the grace period of a task', () => {
+  it('waits for the grace period of a task', () => {
     const world = AgentWorld.registered(ending);
     world.processes.onSignal = (process, signal) => {
       if (signal === 'SIGKILL')
         world.processes.end(process.spec.sandbox, { kind: 'signalled', signal });
     };
-    world.launch('a.1', { killGraceMs: 3_600_000 });
+    world.launch('a.1', { killGraceMs: 60_000 });
     const stopped = world.stop();
-    world.run(2900);
+    world.run(59_900);
     expect(stopped.done).toBe(false);
     world.run(300);
     expect(stopped.done).toBe(true);

@@ -202,7 +202,7 @@ export class AgentActor implements Actor {
       stateChanged: () => this.presence.changed(),
       onPing: (nextInMs) => this.presence.expectPing(nextInMs),
       settleAttempts: () => this.shutdown?.begin(),
-      listEndingInstances: () => this.shutdown?.instances?.listForMaster(),
+      listEndingInstances: () => this.shutdown?.stopper?.listForMaster(),
       leave: () => this.leave(),
     });
     const { attempts, registration, log, timing } = this;
@@ -240,7 +240,7 @@ export class AgentActor implements Actor {
       incarnation: options.incarnation,
       refusal: this.refusal,
       devices: this.devices,
-      onRetiring: (attemptIds) => this.shutdown?.instances?.onRetiring(attemptIds),
+      onRetiring: (attemptIds) => this.shutdown?.stopper?.onRetiring(attemptIds),
       catalog: this.catalog,
       log: this.log,
       registration: this.registration,

@@ -236,7 +236,7 @@ void runProcess({
         storage,
         hostUsage: {
           ...createHostUsage(config, nvidia, detection),
-          checkDisk: () => checkDisk(sandboxes),
+          checkDisk: () => checkDisk(sandboxes) ?? storage.describeRefusal(),
         },
         volumes: {
           ...openVolumeDirectories(transfer.root, processes.runAsRoot),
@@ -304,6 +304,7 @@ void runProcess({
           lendableCpus: config.lendableCpus,
           timing: {
             healthIntervalMs: config.healthIntervalSeconds * 1000,
+            warningMsMax: config.warningSecondsMax * 1000,
             starvationMs: config.starvationSeconds * 1000,
             sandboxRetentionMs: outputDays * DAY_MS,
             sandboxBytesMax: outputMib * 1024 ** 2,

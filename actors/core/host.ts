@@ -346,6 +346,7 @@ export class Host<P extends HostedPorts> {
       watch: (sandbox, identity, ended) =>
         processes.watch(sandbox, identity, (end) => this.input(() => ended(end))),
       abandon: (sandbox, keepsStarted) => processes.abandon?.(sandbox, keepsStarted),
+      stopNotes: processes.stopNotes,
       networks: processes.networks,
       images: processes.images,
       find: (sandbox) => processes.find(sandbox),

@@ -4,9 +4,11 @@
  */
 import type { CatalogEntry } from '#protocol/services/catalog.ts';
 
-/** An instance whose end an agent awaits. */
-export interface StoppingInstance {
-  readonly service: string;
+/** A task whose end an agent awaits. */
+export interface StoppingTask {
+  /** Set for an instance of a service. */
+  readonly service?: string | undefined;
+  /** An instance's index, or what the operator calls any other task. */
   readonly index: string;
   /** For the operator, such as `stops after web`. */
   readonly status: string;
@@ -16,9 +18,9 @@ export interface HostShutdown {
   /** Returns the catalog that the host's proxy has stored, which outlasts masters and agents. */
   readCatalog(): readonly CatalogEntry[];
   /** Tells the other agents and the supervisor. They take an agent that does not repeat it for dead. */
-  publish(instances: readonly StoppingInstance[]): void;
+  publish(instances: readonly StoppingTask[]): void;
   /** Returns what the host's agents have published, and whether all of them have done so. */
-  readPeers(): { readonly instances: readonly StoppingInstance[]; readonly isComplete: boolean };
+  readPeers(): { readonly instances: readonly StoppingTask[]; readonly isComplete: boolean };
   /**
    * Takes an endpoint out of the host's proxy until this agent exits. Returns whether the proxy has
    * no work left for it. With `stopping`, the proxy ends the drain.

@@ -229,6 +229,14 @@ export interface Processes {
    * With `keepsStarted`, a container that is already starting is left alone.
    */
   abandon?(sandbox: string, keepsStarted?: boolean): void;
+  /**
+   * Keeps a short word with a started command, which lasts as long as the record of its exit. A write
+   * needs no free disk block, and does nothing if it fails.
+   */
+  readonly stopNotes?: {
+    write(sandbox: string, cause: string): void;
+    read(sandbox: string): string | undefined;
+  };
   /** `retain` removes all private networks but those with these keys, each once it is unused. */
   readonly networks?: { retain(keys: readonly string[]): void } | undefined;
   /** `retain` lets the engine delete the local images of services, except those with these ids. */

@@ -128,7 +128,7 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
   // A user unit that release 1.2 wrote stays until `--at-boot` is repeated, and starts on every host
   // that shares the home. systemd would repeat a failure.
   if (owner !== undefined && isUnitStart(data))
-    return createStdoutTerminal().error(
+    return createStdoutTerminal().warn(
       `${data.path} belongs to the host ${owner}. If this host was renamed, run "mesozoo up --at-boot --data ${data.path}"`,
     );
   await resumeReplacement(data);
@@ -171,7 +171,7 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
     }
   }
   if ((options.detach || options.atBoot) && !isDetached())
-    process.exit(await startDetached(data, rawOptions));
+    process.exit((await startDetached(data, rawOptions)) || process.exitCode);
   // In the foreground a descriptor may hold the caller's lock. The agent keeps it from tasks.
   if (isDetached()) closeInheritedDescriptors();
   // The terminal may go away. Write errors must not keep the supervisor from running the cluster
@@ -203,7 +203,9 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
     await removeShutdownUnit(data, terminal);
   });
   await startShutdownUnit(data, COMMAND_PATH, terminal);
-  process.exit(exitCode);
+  // After a stop that was asked for, systemd must not start the cluster again.
+  const isFinal = process.exitCode && isUnitStart(data);
+  process.exit(exitCode || (isFinal ? EXIT_UNSUPPORTED_FORMAT : process.exitCode));
 }
 
 /** Exits with the code that the supervisor has for the same error. */
@@ -233,7 +235,7 @@ export function addDown(program: Command): void {
     .command('down')
     .description("stop this host's agents, masters, coords and NATS, and requeue its tasks")
     .option(...DATA_OPTION)
-    .option('--now', 'do not wait for services: no drain, no order, and SIGKILL after 3 s')
+    .option('--now', 'do not wait for tasks: SIGTERM at once, and SIGKILL after 3 s')
     .option('--not-at-boot', 'also remove the systemd unit that "up --at-boot" installed')
     .addHelpText('after', '\nExamples:\n  mesozoo down\n  mesozoo down --data ~/five')
     .action(async (rawOptions: { data?: string; now?: boolean; notAtBoot?: boolean }) => {

@@ -12,7 +12,7 @@ import { writeStdout } from './terminal.ts';
 /** A message from the background supervisor to the waiting parent process. */
 export type DetachedMessage =
   | { readonly text: string; readonly terminalText?: string }
-  | { readonly ready: true };
+  | { readonly ready: true; readonly exitCode: number };
 
 const DETACHED_VARIABLE = 'MESOZOO_DETACHED';
 
@@ -38,7 +38,7 @@ export function startDetached(data: DataDirectory, options: RawOptions): Promise
       else {
         child.disconnect();
         child.unref();
-        resolve(0);
+        resolve(message.exitCode);
       }
     });
     child.on('exit', (code) => resolve(code ?? 1));
@@ -54,7 +54,7 @@ export function writeDetached(text: string, terminalText = text): void {
 }
 
 export function notifyParentReady(): void {
-  sendToParent({ ready: true });
+  sendToParent({ ready: true, exitCode: Number(process.exitCode ?? 0) });
 }
 
 /**

@@ -76,7 +76,7 @@ export function saveSettings(data: DataDirectory, plan: StartPlan, reporter: Rep
     if (plan.hasChanges || !existsSync(data.resolve(SETTINGS_FILE)))
       writeSettingsFile(data, plan.settings);
   } catch (error) {
-    reporter.error(
+    reporter.warn(
       `cannot save the settings in ${data.path} (${(error as Error).message}): repeat this start's options at the next one`,
     );
   }

@@ -1,6 +1,6 @@
 /**
  * The terminal output of `up`, `down`, `join` and `leave`. It is coloured only on a TTY and without
- * NO_COLOR.
+ * NO_COLOR. An error sets the exit code, so a command must never set that to 0.
  */
 
 import { styleText } from 'node:util';
@@ -23,6 +23,8 @@ export function createTerminal(
   const style = (format: Parameters<typeof styleText>[0], text: string) =>
     coloured ? styleText(format, text, { validateStream: false }) : text;
   const line = (text = '') => write(`${text}\n`);
+  const marked = (mark: string, text: string) =>
+    line(`  ${mark} ${text.replaceAll('\n', '\n    ')}`);
   return {
     coloured,
     line,
@@ -32,7 +34,11 @@ export function createTerminal(
         `  ${style('green', '✓')} ${style('bold', subject.padEnd(SUBJECT_WIDTH))} ${detail}`.trimEnd(),
       ),
     progress: (text) => line(`  ${style('cyan', '…')} ${text}`),
-    error: (text) => line(`  ${style('red', '✗')} ${text.replaceAll('\n', '\n    ')}`),
+    warn: (text) => marked(style('yellow', '!'), text),
+    error: (text) => {
+      process.exitCode ||= 1;
+      marked(style('red', '✗'), text);
+    },
     dim: (text) => style('dim', text),
     bold: (text) => style('bold', text),
   };

@@ -2,6 +2,8 @@
 import { collectDependencies } from './dependency-order.ts';
 
 export const SERVICE_GRACE_SECONDS = 30;
+/** The most that any task gets after `down --now` or a second Ctrl-C. */
+export const HURRIED_GRACE_SECONDS = 3;
 
 /** The words by which a terminal status says that an instance needed SIGKILL. */
 export function formatForcedKill(graceSeconds: number): string {

@@ -25,6 +25,8 @@ const secret = z.string().min(1, 'is missing').max(256);
 const integer = z.coerce.number().int();
 const amount = z.coerce.number().min(0);
 const seconds = z.coerce.number().min(0.1).max(31_536_000);
+/** The longest time that a preemption, drain or stop waits after a task's warning signal. */
+const warningSecondsMax = amount.max(86_400).default(defaultTiming.warningMsMax / 1000);
 const days = z.coerce.number().gt(0).max(3650);
 const port = integer.min(0).max(65_535);
 const member = integer
@@ -264,8 +266,7 @@ const schemas = {
        */
       agentRestartSeconds: seconds.default(defaultTiming.agentRestartTimeoutMs / 1000),
       agentRemoveSeconds: seconds.optional(),
-      /** The longest time that a preemption or drain waits after a task's warning signal. */
-      warningSecondsMax: amount.max(86_400).default(defaultTiming.warningMsMax / 1000),
+      warningSecondsMax,
       /**
        * Time until an unanswered offer is rescinded: normally, and while another request is waiting
        * for resources.
@@ -376,6 +377,7 @@ const schemas = {
       lendableCpus: amount.optional(),
       /** A revocable task is requeued if it gets almost no cpu time for this long. */
       starvationSeconds: integer.min(1).default(60),
+      warningSecondsMax,
       /**
        * Retention of the sandboxes of ended tasks, by age and size. The size defaults to a quarter
        * of `disk`.

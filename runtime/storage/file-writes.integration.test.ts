@@ -144,14 +144,23 @@ describe('writes', () => {
     expect(content().toString()).toBe('head');
   });
 
-  it.each(['ENOSPC', 'EDQUOT', 'EROFS'])('can wait for space after %s', async (error) => {
-    const { write, content } = directory(async () => {
-      disk.writeError = undefined;
-    });
-    disk.writeError = error;
-    expect(await write(0, Buffer.from('head'))).toBeUndefined();
-    expect(content().toString()).toBe('head');
-  });
+  it.each(['ENOSPC', 'EDQUOT', 'EROFS', 'EPERM', 'EIO'])(
+    'can be repeated after %s',
+    async (error) => {
+      let refusal: string | undefined;
+      const { storage, write, content } = directory(async () => {
+        refusal = storage.describeRefusal();
+        disk.writeError = undefined;
+      });
+      disk.writeError = error;
+      expect(await write(0, Buffer.from('head'))).toBeUndefined();
+      expect(content().toString()).toBe('head');
+      expect([refusal, storage.describeRefusal()]).toEqual([
+        expect.stringContaining('the disk fails with'),
+        undefined,
+      ]);
+    },
+  );
 
   it('of an atomic file use the thread pool and are synced at the end', async () => {
     const { storage, done, content } = directory();

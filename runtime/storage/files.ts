@@ -69,12 +69,13 @@ type Operation =
 /**
  * Opens the directory, creating it if necessary. Throws MesozooError DISK_FAILED or DISK_FULL. With
  * `awaitSpace`, a write or `replace` that the disk has refused is repeated after each call of it.
- * The agent passes it, because its tasks can fill the disk that it shares with them.
+ * The agent passes it, because its tasks can fill the disk that it shares with them, and because it
+ * must keep running to stop them.
  */
 export function openFileStorage(
   directory: string,
   awaitSpace?: () => Promise<void>,
-): Storage & { close(): Promise<void> } {
+): Storage & Pick<FileStorage, 'close' | 'describeRefusal'> {
   return new FileStorage(directory, awaitSpace);
 }
 
@@ -97,6 +98,8 @@ class FileStorage implements Storage {
    * operations assume that all earlier ones are durable.
    */
   private failure: StorageFailure | undefined;
+  /** The error of the write that is being repeated. */
+  private refusal: string | undefined;
 
   constructor(directory: string, awaitSpace: FileStorage['awaitSpace']) {
     this.awaitSpace = awaitSpace;
@@ -224,6 +227,14 @@ class FileStorage implements Storage {
     });
   }
 
+  /** Returns the cause and the remedy while a refused write holds up all others. */
+  describeRefusal(): string | undefined {
+    return (
+      this.refusal &&
+      `the disk fails with ${this.refusal}: make ${this.directory} and its files writable`
+    );
+  }
+
   /** Rejects new operations and waits for pending ones. */
   async close(): Promise<void> {
     this.closed = true;
@@ -322,10 +333,12 @@ class FileStorage implements Storage {
   private async withSpace<Result>(write: () => Promise<Result>): Promise<Result> {
     for (;;) {
       try {
-        return await write();
+        const result = await write();
+        this.refusal = undefined;
+        return result;
       } catch (error) {
-        const isRefused = isOutOfSpace(error) || (error as NodeJS.ErrnoException).code === 'EROFS';
-        if (!isRefused || this.awaitSpace === undefined || this.closed) throw error;
+        if (this.awaitSpace === undefined || this.closed) throw error;
+        this.refusal = (error as NodeJS.ErrnoException).code;
         await this.awaitSpace();
       }
     }

@@ -1,6 +1,6 @@
 /** Implements the HostShutdown port for simulated agents, as if they shared a host. */
 
-import type { HostShutdown, StoppingInstance } from '#actors/ports/host-shutdown.ts';
+import type { HostShutdown, StoppingTask } from '#actors/ports/host-shutdown.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { SimulatedProxy } from './proxy.ts';
 
@@ -10,7 +10,7 @@ export class SimulatedShutdown {
   /** Asked at every other stop. */
   drawsRequeue = () => false;
   private readonly agentCount: number;
-  private readonly published = new Map<string, readonly StoppingInstance[]>();
+  private readonly published = new Map<string, readonly StoppingTask[]>();
 
   constructor(agentCount: number) {
     this.agentCount = agentCount;

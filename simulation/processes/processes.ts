@@ -89,6 +89,7 @@ export class HostProcesses {
     | undefined;
   private readonly options: HostProcessesOptions;
   private readonly sandboxes = new Map<string, Sandbox>();
+  private readonly stopNotes = new Map<string, string>();
   private readonly live = new Map<number, Running>();
   private readonly cpus: VirtualCpus;
   private nextPid = 100;
@@ -175,6 +176,13 @@ export class HostProcesses {
           const { end } = process;
           soon(() => ended(end));
         } else process.watchers.push((end) => soon(() => ended(end)));
+      },
+      stopNotes: {
+        write: (sandbox, cause) => {
+          if (lifetime.mayCall() && !this.stopNotes.has(sandbox))
+            this.stopNotes.set(sandbox, cause);
+        },
+        read: (sandbox) => this.stopNotes.get(sandbox),
       },
       find: (sandbox) => this.sandboxes.get(sandbox)?.process?.identity,
       signal: (identity, signal) => {

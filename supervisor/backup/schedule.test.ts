@@ -31,7 +31,7 @@ async function setUp() {
     return data.resolve(name);
   };
   const restart = () =>
-    new BackupScheduler(data, { error: () => undefined }, new AbortController().signal);
+    new BackupScheduler(data, { warn: () => undefined }, new AbortController().signal);
   const [directory, scheduler] = [schedule('backups'), restart()];
   await scheduler.check(save);
   return { data, directory, scheduler, schedule, restart };

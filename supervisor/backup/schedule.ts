@@ -89,11 +89,11 @@ interface Progress {
 
 export class BackupScheduler {
   private readonly data: DataDirectory;
-  private readonly reporter: Pick<Reporter, 'error'>;
+  private readonly reporter: Pick<Reporter, 'warn'>;
   private readonly signal: AbortSignal;
   private progress: Progress | undefined;
 
-  constructor(data: DataDirectory, reporter: Pick<Reporter, 'error'>, signal: AbortSignal) {
+  constructor(data: DataDirectory, reporter: Pick<Reporter, 'warn'>, signal: AbortSignal) {
     this.data = data;
     this.reporter = reporter;
     this.signal = signal;
@@ -127,7 +127,7 @@ export class BackupScheduler {
       const reason = stderr?.trim().replace(/^mesozoo: /, '') || message;
       const count = (progress.failure?.count ?? 0) + 1;
       if (!signal.aborted && count % FAILURES_PER_LOG_LINE === 1)
-        this.reporter.error(`the scheduled backup failed: ${reason}`);
+        this.reporter.warn(`the scheduled backup failed: ${reason}`);
       progress.failure = { reason, count };
       const endMs = performance.now();
       progress.nextAttemptAtMs = endMs + Math.min(RETRY_FACTOR * (endMs - startMs), RETRY_MS_MAX);

@@ -65,7 +65,7 @@ export async function startAtBoot(
       `the cluster runs only while ${username} is logged in; to change that, run as root: loginctl enable-linger ${username}`,
     );
   if (!systemd.isRunning()) {
-    reporter.error('systemd is not running; the unit will start at the next boot');
+    reporter.warn('systemd is not running; the unit will start at the next boot');
     return false;
   }
   systemd.systemctl('daemon-reload');

@@ -8,7 +8,7 @@ test('a unit that cannot be stopped is reported, and a missing one is not', asyn
   const path = mkdtempSync(join(tmpdir(), 'mesozoo-units-'));
   onTestFinished(() => rmSync(path, { recursive: true }));
   const errors: string[] = [];
-  const remove = () => removeShutdownUnit({ path }, { error: (text) => errors.push(text) }, path);
+  const remove = () => removeShutdownUnit({ path }, { warn: (text) => errors.push(text) }, path);
   await remove();
   expect(errors).toEqual([]);
   // No manager reads this directory, so systemctl fails on every host.

@@ -1,5 +1,5 @@
 /**
- * Instances outlive a supervisor that keeps its tasks, as after `systemctl stop`. Until the next
+ * Tasks outlive a supervisor that keeps its tasks, as after `systemctl stop`. Until the next
  * start, a transient unit runs `mesozoo down` if the host shuts down, before systemd would signal
  * all their processes at once (decision 88).
  */
@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { deriveScopeName, findOwnUnit, runSystemdProgram } from '#runtime/agent/cgroups/systemd.ts';
 import { HOST_STATE_SCRIPT, isHostStopping } from '#runtime/basics/host-state.ts';
 import { readCatalog } from '#runtime/proxy/control.ts';
+import { listAgents, mayHaveTasks } from '../children/task-cleanup.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { isAlive } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';
@@ -27,9 +28,11 @@ export async function startShutdownUnit(
   program: string,
   reporter: Reporter,
 ): Promise<void> {
-  // A stop that ends the tasks deletes the catalog.
-  if (!hasSystemd() || readCatalog(data.resolve('proxy')).names.length === 0) return;
+  if (!hasSystemd()) return;
   try {
+    // A stop that ends the tasks deletes the catalog.
+    const hasServices = readCatalog(data.resolve('proxy')).names.length > 0;
+    if (!hasServices && !listAgents(data).some((name) => mayHaveTasks(data, name))) return;
     const { supervisor } = data.readProcesses();
     if ((supervisor && supervisor.pid !== process.pid && isAlive(supervisor)) || isHostStopping())
       return;
@@ -50,14 +53,14 @@ export async function startShutdownUnit(
     ];
     await runSystemdProgram('systemd-run', [
       ...[MANAGER, `--unit=${getUnitName(data)}`, '--remain-after-exit', '--collect'],
-      `--description=mesozoo services of ${data.path}`,
+      `--description=mesozoo tasks left by ${data.path}`,
       ...Object.entries(env).map(([name, value]) => `--setenv=${name}=${value}`),
       ...properties.map((property) => `--property=${property}`),
       '/bin/true',
     ]);
   } catch (error) {
-    reporter.error(
-      `a shutdown of this host would not stop the services in order (${(error as Error).message}): start the cluster again, or run "mesozoo down" first`,
+    reporter.warn(
+      `a shutdown of this host would not stop the tasks in order (${(error as Error).message}): start the cluster again, or run "mesozoo down" first`,
     );
   }
 }
@@ -65,7 +68,7 @@ export async function startShutdownUnit(
 /** Reports a unit that remains. Never rejects. */
 export async function removeShutdownUnit(
   data: Pick<DataDirectory, 'path'>,
-  reporter: Pick<Reporter, 'error'>,
+  reporter: Pick<Reporter, 'warn'>,
   unitDirectory = TRANSIENT_UNITS,
 ): Promise<void> {
   const name = getUnitName(data);
@@ -77,7 +80,7 @@ export async function removeShutdownUnit(
     await runSystemdProgram('systemctl', [MANAGER, 'stop', name]);
   } catch (error) {
     if (exists())
-      reporter.error(
+      reporter.warn(
         `the unit that runs "mesozoo down" at a shutdown of this host was not removed (${(error as Error).message}): run "systemctl ${MANAGER} stop ${name}"`,
       );
   }

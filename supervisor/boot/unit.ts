@@ -45,7 +45,7 @@ export function renderUnit({ name, scope, data, environmentFile, command }: Unit
     '# Stop and restart leave tasks running; "mesozoo down" kills them.',
     'KillMode=process',
     `KillSignal=${KEEP_TASKS_SIGNAL}`,
-    '# At a shutdown, services get their drain and their grace periods.',
+    '# At a shutdown, tasks get their warnings and their grace periods.',
     'TimeoutStopSec=infinity',
     '# Tasks run in a scope beside this unit. A limit on the slice covers both.',
     `Slice=${getSlice(name)}`,

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { defaultAgentTiming } from '#actors/agent/model/options.ts';
+import { GIVE_UP_MS } from '#actors/agent/master/shutdown.ts';
 import {
   isAlive,
   type ProcessIdentity,
@@ -162,7 +162,6 @@ describe('an orphan', () => {
     const orphans = [{ name: 'agent-1', ...(agent.child.identity as ProcessIdentity) }];
     await stopOrphans(orphans, 'requeueTasks', { agent: 20_000, master: 0, coord: 0, nats: 0 });
     expect(readFileSync(agent.log, 'utf8')).toBe('up\nended\n');
-    const { stopGraceMaxMs, stopAcknowledgeMs } = defaultAgentTiming;
-    expect(stopGraceMs.agent).toBeGreaterThan(stopGraceMaxMs + 2 * stopAcknowledgeMs);
+    expect(stopGraceMs.agent).toBeGreaterThan(GIVE_UP_MS);
   });
 });

@@ -1,7 +1,8 @@
 /**
- * Follows the agents of a data directory while they wait for the instances of services to stop.
+ * Follows the agents of a data directory while they wait for their tasks to stop.
  * Nothing that stops a cluster may time out during that wait.
  */
+import { HURRIED_GRACE_SECONDS } from '#protocol/services/stop-policy.ts';
 import { readShutdownProgress } from '#runtime/agent/host/host-shutdown.ts';
 import { HURRY_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
 import { sendSignal } from '#runtime/agent/linux/signals.ts';
@@ -9,6 +10,7 @@ import type { DataDirectory } from '../config/data-directory.ts';
 import type { Reporter } from '../core/reporter.ts';
 
 const POLL_MS = 200;
+const NAMES_MAX = 10;
 
 function listWaitingAgents(data: DataDirectory) {
   return readShutdownProgress(data.resolve('proxy')).filter(
@@ -16,12 +18,12 @@ function listWaitingAgents(data: DataDirectory) {
   );
 }
 
-export function areInstancesStopping(data: DataDirectory): boolean {
+export function areTasksStopping(data: DataDirectory): boolean {
   return listWaitingAgents(data).length > 0;
 }
 
 /**
- * Resolves with `exited`. Calls `kill` if that takes `timeoutMs` longer than the last instance.
+ * Resolves with `exited`. Calls `kill` if that takes `timeoutMs` longer than the last task.
  */
 export async function awaitExit(
   data: DataDirectory,
@@ -31,7 +33,7 @@ export async function awaitExit(
 ): Promise<void> {
   let deadlineMs = performance.now() + timeoutMs;
   const timer = setInterval(() => {
-    if (areInstancesStopping(data)) deadlineMs = performance.now() + timeoutMs;
+    if (areTasksStopping(data)) deadlineMs = performance.now() + timeoutMs;
     else if (performance.now() > deadlineMs) kill();
   }, POLL_MS);
   await exited.finally(() => clearInterval(timer));
@@ -50,7 +52,7 @@ export class ShutdownFollower {
   }
 
   get isWaiting(): boolean {
-    return areInstancesStopping(this.data);
+    return areTasksStopping(this.data);
   }
 
   /** Also affects agents that begin to wait later. */
@@ -69,7 +71,9 @@ export class ShutdownFollower {
     if (agents.length === 0) return;
     if (this.isHurried) for (const { pid } of agents) sendSignal(pid, HURRY_SIGNAL);
     else if (this.reported.size === 0)
-      this.reporter.progress(`waiting for services to stop; ${howToHurry} kills them within 3 s`);
+      this.reporter.progress(
+        `waiting for tasks to stop; ${howToHurry} kills them within ${HURRIED_GRACE_SECONDS} s`,
+      );
     const changed = agents
       .flatMap(({ instances }) => instances)
       .filter(({ service, index, status }) => {
@@ -77,8 +81,12 @@ export class ShutdownFollower {
         return !this.reported.has(key) && this.reported.add(key);
       });
     for (const group of Map.groupBy(changed, (one) => `${one.service} ${one.status}`).values()) {
-      const indexes = group.map(({ index }) => index).sort((a, b) => Number(a) - Number(b));
-      this.reporter.line(`    ${group[0]!.service}[${indexes}] ${group[0]!.status}`);
+      const { service, status } = group[0]!;
+      const all = group.map(({ index }) => index);
+      all.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+      const more = all.length > NAMES_MAX ? ` and ${all.length - NAMES_MAX} more` : '';
+      const names = `${all.slice(0, NAMES_MAX)}${more}`;
+      this.reporter.line(`    ${service ? `${service}[${names}]` : `task ${names}`} ${status}`);
     }
   }
 }

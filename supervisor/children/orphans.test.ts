@@ -52,6 +52,6 @@ it('down stops a supervisor that has locked the directory but not yet recorded i
   child.once('exit', await lockDirectory(data.path));
   const ignore = () => undefined;
   const progress = () => data.recordProcesses({ supervisor: identity, children: [] });
-  await stopCluster(data, { progress, line: ignore, success: ignore, error: ignore });
+  await stopCluster(data, { progress, line: ignore, success: ignore, warn: ignore, error: ignore });
   expect(isAlive(identity)).toBe(false);
 });

@@ -133,8 +133,8 @@ export async function stopPreviousRun(
 
 /**
  * Stops agents, masters, coords and NATS, in this order. Resolves when all have exited. A grace
- * period begins again while `isBusy`: in `mesozoo down`, an agent may still be waiting for the
- * instances of services to stop, and must not be killed for that.
+ * period begins again while `isBusy`: in `mesozoo down`, an agent may still be waiting for its
+ * tasks to stop, and must not be killed for that.
  */
 export async function stopOrphans(
   children: readonly ChildRecord[],

@@ -67,7 +67,7 @@ export class ProcessRecorder {
   reportFailure(error: unknown): void {
     if (this.hasReportedFailure) return;
     this.hasReportedFailure = true;
-    this.reporter.error(
+    this.reporter.warn(
       `cannot record the running processes in ${this.data.path} (${(error as Error).message}): ` +
         'the cluster keeps running, and the write will be retried',
     );

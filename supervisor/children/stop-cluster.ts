@@ -13,7 +13,7 @@ import { suggestRoot } from '../core/default-data.ts';
 import { isAlive, signalProcess } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { stopGraceMs } from '../core/stop-policy.ts';
-import { areInstancesStopping, ShutdownFollower } from './instance-shutdown.ts';
+import { areTasksStopping, ShutdownFollower } from './instance-shutdown.ts';
 import { assertNoOtherHost, findChildren, stopOrphans } from './orphans.ts';
 import { cleanUpTasks, listAgents, reportStopped, reportStoppedTasks } from './task-cleanup.ts';
 
@@ -22,7 +22,7 @@ const SUPERVISOR_MS = 60_000;
 const POLL_MS = 50;
 
 /**
- * With `now`, the instances of services get neither their drain nor their full grace period. Resolves
+ * With `now`, tasks get no drain, no time after their warning, and at most 3 s of their grace period. Resolves
  * with false if nothing was running. Throws WRONG_DATA_DIRECTORY if another command, such as a
  * restore, keeps the directory locked.
  */
@@ -44,7 +44,7 @@ async function stopProcesses(data: DataDirectory, reporter: Reporter): Promise<b
     const orphans = findChildren(data);
     if (orphans.length > 0) {
       reporter.progress(`stopping ${orphans.map(({ name }) => name).join(', ')}`);
-      await stopOrphans(orphans, 'requeueTasks', stopGraceMs, () => areInstancesStopping(data));
+      await stopOrphans(orphans, 'requeueTasks', stopGraceMs, () => areTasksStopping(data));
     }
     const agents = listAgents(data);
     const hadTasks = await cleanUpTasks(data, agents);
@@ -55,7 +55,7 @@ async function stopProcesses(data: DataDirectory, reporter: Reporter): Promise<b
     }
     reportStoppedTasks(reporter, data, agents, sinceMs);
     data.recordProcesses({ children: [] });
-    reportStopped(reporter, data, sinceMs, data.path);
+    reportStopped(reporter, data, agents, sinceMs, data.path);
     return true;
   } finally {
     unlock?.();
@@ -92,7 +92,7 @@ export async function stopSupervisor(
   reporter.progress(`stopping the processes of ${data.path}`);
   let deadline = performance.now() + SUPERVISOR_MS;
   while (isAlive(supervisor) && performance.now() < deadline) {
-    if (areInstancesStopping(data)) deadline = performance.now() + SUPERVISOR_MS;
+    if (areTasksStopping(data)) deadline = performance.now() + SUPERVISOR_MS;
     await pause(POLL_MS);
   }
   if (isAlive(supervisor)) signalProcess(supervisor, 'SIGKILL');

@@ -44,7 +44,7 @@ export async function cleanUpTasks(
   env: Readonly<Record<string, string>> = {},
 ): Promise<boolean> {
   const unclean = agents.filter((name) => mayHaveTasks(data, name));
-  // A failed cleanup leaves no stop record, which `reportStoppedTasks` reports.
+  // A failed cleanup leaves no stop record, which `reportStopped` reports.
   await Promise.allSettled(unclean.map((name) => runCleanupAgent(data, name, unclean.length, env)));
   return unclean.length > 0;
 }
@@ -68,6 +68,8 @@ export async function cleanUpRetiredAgents(
   );
   const sinceMs = Date.now();
   if (await cleanUpTasks(data, retired)) reportStoppedTasks(reporter, data, retired, sinceMs);
+  for (const name of retired)
+    if (mayHaveTasks(data, name)) reporter.warn(formatRemainingTasks(data, name));
 }
 
 /** Reports how many tasks these agents have stopped since the wall-clock time `sinceMs`. */
@@ -81,8 +83,6 @@ export function reportStoppedTasks(
   for (const name of agents) {
     const stopRecord = readShutdownReport(data.resolve(name));
     if (stopRecord !== undefined && stopRecord.atMs >= sinceMs) stoppedCount += stopRecord.ended;
-    if (mayHaveTasks(data, name))
-      reporter.error(`tasks of ${name} may still be running: see ${data.logPath(name)}`);
   }
   reporter.line(
     `    ${stoppedCount} running ${stoppedCount === 1 ? 'task was' : 'tasks were'} stopped`,
@@ -93,20 +93,27 @@ export function reportStoppedTasks(
     );
 }
 
-/** Reports the end of a stop, and names each instance that has needed SIGKILL since `sinceMs`. */
+/**
+ * Reports the end of a stop, and names each instance that has needed SIGKILL since `sinceMs`. It has
+ * failed if any of `agents` has tasks left.
+ */
 export function reportStopped(
   reporter: Reporter,
   data: DataDirectory,
+  agents: readonly string[],
   sinceMs: number,
   shownPath: string,
 ): void {
-  const killed = listAgents(data).flatMap((name) => {
+  const killed = agents.flatMap((name) => {
     const report = readShutdownReport(data.resolve(name));
     return report !== undefined && report.atMs >= sinceMs ? (report.killed ?? []) : [];
   });
   killed.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   for (const { name, graceSeconds } of killed)
-    reporter.error(`${name} was ${formatForcedKill(graceSeconds)}`);
+    reporter.warn(`${name} was ${formatForcedKill(graceSeconds)}`);
+  const remaining = agents.filter((name) => mayHaveTasks(data, name));
+  for (const name of remaining) reporter.error(formatRemainingTasks(data, name));
+  if (remaining.length > 0) return;
   const names = killed.map(({ name }) => name).join(', ');
   reporter.success(
     'stopped',
@@ -116,11 +123,15 @@ export function reportStopped(
   );
 }
 
+function formatRemainingTasks(data: DataDirectory, name: string): string {
+  return `tasks of ${name} may still be running: remove the cause that ${data.logPath(name)} names, and run "mesozoo down" again`;
+}
+
 /**
  * An agent that stops in order reports how many tasks it has left running. After a crash there is
  * no report, and any sandbox may belong to a running task.
  */
-function mayHaveTasks(data: DataDirectory, name: string): boolean {
+export function mayHaveTasks(data: DataDirectory, name: string): boolean {
   const sandboxes = `${data.resolve(name)}/sandboxes`;
   if (readShutdownReport(data.resolve(name))?.running === 0 || !existsSync(sandboxes)) return false;
   return readdirSync(sandboxes).some((sandbox) => !sandbox.startsWith('.'));

@@ -28,7 +28,7 @@ export function watchCoords({ data, cluster, reporter, host, stopping }: WatchCo
       host.onCoordsChanged();
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      if (reportedError !== error.message) reporter.error(error.message);
+      if (reportedError !== error.message) reporter.warn(error.message);
       reportedError = error.message;
     }
   };

@@ -133,7 +133,7 @@ export const settingsTable = {
   warningSecondsMax: {
     section: 'host',
     argument: 'n',
-    help: "longest time that this host's masters leave a preempted or drained task after its warning (default: 300)",
+    help: 'longest time that this host leaves a preempted, drained or stopped task after its warning (default: 300)',
     schema: integerOption(0, 86_400).optional(),
     childVariable: 'MESOZOO_WARNING_SECONDS_MAX',
   },

@@ -9,5 +9,8 @@ export interface Reporter {
   success(subject: string, detail?: string): void;
   /** Reports a step that takes a while. */
   progress(text: string): void;
+  /** Reports a problem that the command gets past, or tries again. */
+  warn(text: string): void;
+  /** Reports a failure, after which the command does not exit with 0. */
   error(text: string): void;
 }

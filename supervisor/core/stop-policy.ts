@@ -4,8 +4,8 @@
  */
 
 /**
- * How long a child may take to exit before it gets SIGKILL. Agents first wait for the grace periods
- * of their tasks. The time that the instances of services take comes on top.
+ * How long a child may take to exit before it gets SIGKILL. The time that an agent's tasks take comes
+ * on top.
  */
 export const stopGraceMs = { agent: 15_000, master: 5_000, coord: 5_000, nats: 3_000 } as const;
 export type ChildKind = keyof typeof stopGraceMs;

@@ -68,7 +68,7 @@ export class AddressMonitor {
     this.savedAddress = deps.isHandover ? deps.writtenAddress : readSavedAddress(deps.data);
     this.reconciler = new Reconciler(
       () => this.reconcile(),
-      (text) => deps.reporter.error(text),
+      (text) => deps.reporter.warn(text),
     );
     deps.signal.addEventListener('abort', () => this.reconciler.stop());
   }
@@ -111,7 +111,7 @@ export class AddressMonitor {
     );
     // The agent of an agent-only host has the servers in its arguments.
     if (hasServerMoved && isAgentOnly(this.local)) void cluster.restart('agent');
-    await contexts.update(this.local).catch((error: Error) => reporter.error(error.message));
+    await contexts.update(this.local).catch((error: Error) => reporter.warn(error.message));
   }
 
   private async saveAddress(): Promise<void> {
@@ -173,7 +173,7 @@ export class AddressMonitor {
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       if (this.failures++ === SILENT_FAILURES)
-        reporter.error(`cannot register the address ${address} for this host: ${error.message}`);
+        reporter.warn(`cannot register the address ${address} for this host: ${error.message}`);
       return;
     }
     this.failures = 0;

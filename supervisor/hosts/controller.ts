@@ -119,7 +119,7 @@ export class HostController {
     };
     this.rotator = new Rotator(shared);
     this.joinService = new JoinService({ ...shared, rotator: this.rotator });
-    const reportError = (text: string) => deps.reporter.error(text);
+    const reportError = (text: string) => deps.reporter.warn(text);
     this.registryReconciler = new Reconciler(() => this.reconcileRegistry(), reportError);
     this.coordReconciler = new Reconciler(() => this.reconcileCoords(), reportError);
     this.decommissionReconciler = new Reconciler(() => this.decommissionHosts(), reportError);
@@ -315,7 +315,7 @@ export class HostController {
       ...connection.ports,
       subjects: connection.subjects,
       localName: local.name,
-      reportError: (text) => reporter.error(text),
+      reportError: (text) => reporter.warn(text),
     });
   }
 

@@ -173,7 +173,7 @@ export class LocalHost {
       portOffset: this.options.portOffset,
       enrollment: () => this.enrollment,
       loadJoinClient: () => this.loadJoinClient(),
-      reportError: (text: string) => this.reporter.error(text),
+      reportError: (text: string) => this.reporter.warn(text),
     };
     this.certificates = new CertificateRenewer({
       ...shared,
@@ -372,7 +372,7 @@ export class LocalHost {
       tls: getTlsPaths(this.data),
       cluster: this.cluster!,
       stopping: this.stopping,
-      reportError: (text) => this.reporter.error(text),
+      reportError: (text) => this.reporter.warn(text),
     });
     await this.routes.update(this.enrollment!.servers);
   }
@@ -386,7 +386,7 @@ export class LocalHost {
     this.statusWatcher = this.createStatusWatcher();
     void this.statusWatcher.then(async (watcher) => {
       for await (const status of watcher.watch())
-        await this.applyStatus(status).catch((error: Error) => this.reporter.error(error.message));
+        await this.applyStatus(status).catch((error: Error) => this.reporter.warn(error.message));
     });
   }
 
@@ -407,7 +407,7 @@ export class LocalHost {
       client: await this.loadJoinClient(),
       signal: this.stopping,
       enrollment: () => this.enrollment!,
-      reportError: (text) => this.reporter.error(text),
+      reportError: (text) => this.reporter.warn(text),
     });
   }
 

@@ -50,7 +50,7 @@ async function handleRequest(deps: HostRequestDeps, { payload, reply }: Delivery
     publishReply(transport, reply, encode({ ...result, ...(warning && { warning }) }, 'msgpack'));
   } catch (thrown) {
     const isExpected = thrown instanceof MesozooError;
-    if (!isExpected) reporter.error((thrown as Error).stack ?? String(thrown));
+    if (!isExpected) reporter.warn((thrown as Error).stack ?? String(thrown));
     const error = (isExpected ? thrown : new MesozooError('INTERNAL', String(thrown))).toBody();
     publishReply(transport, reply, encode({ error }, 'msgpack'), { error });
   }

@@ -56,7 +56,7 @@ export interface LoginManagerDeps {
   readonly secrets: Secrets;
   /** `auto` means `off`. With `on`, anonymous access still ends when another host joins. */
   readonly anonymous: 'auto' | 'on' | 'off';
-  readonly reporter: Pick<Reporter, 'error'>;
+  readonly reporter: Pick<Reporter, 'warn'>;
 }
 
 /** The last known users, so that they can log in and diagnose a cluster that has no quorum. */
@@ -211,7 +211,7 @@ export class LoginManager {
         this.hasReportedFailure = false;
       } catch (error) {
         if (!this.hasReportedFailure)
-          this.deps.reporter.error(`cannot update the NATS logins, retrying: ${String(error)}`);
+          this.deps.reporter.warn(`cannot update the NATS logins, retrying: ${String(error)}`);
         this.hasReportedFailure = true;
         return this.scheduleWrite(RETRY_DELAY_MS);
       }

@@ -82,7 +82,7 @@ export function stayConnected(deps: ReconnectionDeps): Promise<ConnectedTranspor
 }
 
 async function reconnect(deps: ReconnectionDeps, error: MesozooError): Promise<void> {
-  deps.reporter.error(error.message);
+  deps.reporter.warn(error.message);
   while (!deps.stopping.aborted) {
     try {
       return deps.onReconnected(await stayConnected(deps));

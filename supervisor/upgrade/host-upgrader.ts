@@ -67,7 +67,7 @@ export class HostUpgrader {
     this.deps = deps;
     this.reconciler = new Reconciler(
       () => this.reconcile(),
-      (text) => deps.reporter.error(text),
+      (text) => deps.reporter.warn(text),
     );
     deps.stopping.addEventListener('abort', () => this.reconciler.stop());
     deps.host.onOrder = (orderId) => this.onOrder(orderId);
@@ -105,7 +105,7 @@ export class HostUpgrader {
   }
 
   private setOutcome(orderId: string, error: string | undefined): void {
-    if (error !== undefined && !this.deps.stopping.aborted) this.deps.reporter.error(error);
+    if (error !== undefined && !this.deps.stopping.aborted) this.deps.reporter.warn(error);
     this.outcome = { orderId, error: error?.slice(0, ERROR_LENGTH_MAX) };
   }
 
@@ -145,7 +145,7 @@ export class HostUpgrader {
         data.raiseVersion(action.release.version);
         rmSync(getReleasePath(data, 'previous'), { force: true });
         await removeUnusedReleases(data).catch((cause: Error) =>
-          this.deps.reporter.error(`cannot delete old releases (${cause.message})`),
+          this.deps.reporter.warn(`cannot delete old releases (${cause.message})`),
         );
     }
   }

@@ -15,6 +15,7 @@ import { createLogger } from '#runtime/basics/log.ts';
 import { type Connection, connectCluster } from '#runtime/nats/client-connection.ts';
 import { connectTransport } from '#runtime/nats/nats.ts';
 import type { ChildExit } from '#supervisor/children/child.ts';
+import { ShutdownFollower } from '#supervisor/children/instance-shutdown.ts';
 import { Cluster } from '#supervisor/cluster/cluster.ts';
 import { ClusterObserver, type ObservedState } from '#supervisor/cluster/observer.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
@@ -192,7 +193,15 @@ export async function startCluster(
   await logins?.open();
   cluster.start();
   const stopProcesses = registerInterruptCleanup(async () => {
-    await cluster.stop(() => undefined);
+    const follower = new ShutdownFollower(
+      data,
+      createTerminal(() => undefined, false),
+    );
+    follower.hurry();
+    await follower.follow(
+      cluster.stop(() => undefined),
+      '',
+    );
     for (const relay of relays) relay.close();
     rmSync(directory, { recursive: true, force: true });
   });

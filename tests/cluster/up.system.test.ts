@@ -3,13 +3,22 @@
  * processes.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect, RequestStrategy } from 'nats';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
+import { tryReadText } from '#runtime/basics/try-read.ts';
 import { findOrphans, stopOrphans } from '#supervisor/children/orphans.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { isAlive, signalProcess } from '#supervisor/core/process-identity.ts';
@@ -316,6 +325,45 @@ describe('mesozoo up', () => {
       await expect
         .poll(() => request('mz.task.get', { taskId }), { timeout: TIMEOUT_MS })
         .toMatchObject({ state: 'TASK_RUNNING', attempts: 2 });
+    },
+    TIMEOUT_MS,
+  );
+
+  it(
+    '"mesozoo down" lets a task save, and fails while it cannot stop one',
+    async () => {
+      const start = () => up('--detach', '--no-example', '--coords', '1', '--agents', '1').exit;
+      expect(await start()).toBe(0);
+      const events = join(directory, 'events');
+      const reply = await request('mz.task.submit', {
+        name: 'saver',
+        command: `exec >> ${events}; trap 'echo warned' USR1; trap 'sleep 4; echo saved; exit' TERM; echo began; while :; do sleep 1 & wait; done`,
+        timeoutWarning: { signal: 'SIGUSR1', beforeSeconds: 1 },
+        killGraceSeconds: 600,
+      });
+      expect(reply).not.toHaveProperty('error');
+      const awaitEvents = (text: string) =>
+        expect.poll(() => tryReadText(events), { timeout: TIMEOUT_MS / 2 }).toBe(text);
+      await awaitEvents('began\n');
+      const down = mesozoo('down', '--data', directory);
+      expect(await down.exit).toBe(0);
+      expect(down.output).toContain('task 1 has up to 600 s to exit');
+      await awaitEvents('began\nwarned\nsaved\n');
+
+      expect(await start()).toBe(0);
+      await awaitEvents('began\nwarned\nsaved\nbegan\n');
+      // No agent can start without its state, so none stops the task.
+      const state = join(directory, 'agent-1', 'state');
+      renameSync(state, `${state}.away`);
+      writeFileSync(state, '');
+      process.kill(getChildPid('agent-1'), 'SIGKILL');
+      const failed = mesozoo('down', '--data', directory);
+      expect(await failed.exit).toBe(1);
+      expect(failed.output).toContain('✗ tasks of agent-1 may still be running');
+      expect(failed.output).not.toContain('✓ stopped');
+      rmSync(state);
+      renameSync(`${state}.away`, state);
+      expect(await mesozoo('down', '--now', '--data', directory).exit).toBe(0);
     },
     TIMEOUT_MS,
   );

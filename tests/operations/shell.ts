@@ -54,7 +54,7 @@ mesozoo() {
   const [run, fail] = [expectOutcome(true), expectOutcome(false)];
   onTestFinished(async () => {
     for (const file of globSync('{*,.mesozoo}/processes.json', { cwd: directory }))
-      await attempt(`mesozoo down --data ${dirname(file)}`);
+      await attempt(`mesozoo down --now --data ${dirname(file)}`);
     release();
     rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   }, 120_000);

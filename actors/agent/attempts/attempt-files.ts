@@ -7,7 +7,7 @@
 import type { LaunchFailure } from '../../ports/processes.ts';
 import type { EndCauses, Inputs, TaskFiles } from '../../ports/task-files.ts';
 import { getTimeoutMs } from '../launch/launch-spec.ts';
-import { type Attempt, mayBeSuperseded } from '../model/attempt.ts';
+import type { Attempt } from '../model/attempt.ts';
 import type { Status } from '../model/status.ts';
 import { getTaskAccount } from '../model/task.ts';
 
@@ -114,7 +114,7 @@ function findEndCauses(attempt: Attempt, { memoryKill }: Status): EndCauses | un
   const isOom = memoryKill !== undefined;
   if (stopping === undefined) return isOom ? { isOom } : undefined;
   // The task of an abandoned attempt may be running again, with the same file.
-  if (stopping.cause === 'abandoned' || mayBeSuperseded(attempt)) return undefined;
+  if (stopping.cause === 'abandoned') return undefined;
   if (stopping.cause === 'agentShutdown') return { isOom, stop: 'nodeFailure' };
   // The master names a cause only for a requeue or a preemption.
   return { isOom, stop: stopping.cause === 'timedOut' ? 'timeLimit' : (killCause ?? 'request') };

@@ -44,7 +44,13 @@ import type { AttemptControl } from '../model/attempt-control.ts';
 import { getNeverStartedStatus, rejectedAtShutdown } from '../model/launch-rejections.ts';
 import { withAllocationCheck, withHostOom } from '../model/revocation.ts';
 import { elapsedMs, getMoment, type Moment, type Uptime, withTimes } from '../model/run-time.ts';
-import type { Status, StopCause, Stopping, Verdict } from '../model/status.ts';
+import {
+  requeued,
+  type Status,
+  type StopCause,
+  type Stopping,
+  type Verdict,
+} from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
 import { fetchInputs, storeResults } from './attempt-files.ts';
 import type { AttemptHooks } from './attempt-hooks.ts';
@@ -56,6 +62,8 @@ import { Preparation, type PreparationDeps } from './preparation.ts';
  * A slower launch is fetching files or blocked on a directory, and no longer counts as imminent.
  */
 const LAUNCH_EXPECTED_MS = 400;
+/** How long a signal waits for the journal, whose disk may be full, read-only or hung. */
+const JOURNAL_WAIT_MS = 1_000;
 
 export interface AttemptRunnerDeps
   extends Omit<ChecksDeps, 'runner'>,
@@ -232,6 +240,13 @@ export class AttemptRunner implements AttemptControl {
     return started;
   }
 
+  /** Returns a stop that an earlier agent process began while it could not write its journal. */
+  findNotedStop(task: AssignedTask): Stopping | undefined {
+    const cause = this.deps.processes.stopNotes?.read(task.attemptId) as StopCause | undefined;
+    const verdict = (cause === 'agentShutdown' || cause === 'failed') && { verdict: requeued };
+    return cause && { cause, graceMs: getKillGraceMs({ task }), ...verdict };
+  }
+
   /** Watches a running attempt until it exits or reaches its deadline. */
   watch(attempt: Attempt): void {
     const { started, task, attemptId } = attempt;
@@ -331,20 +346,28 @@ export class AttemptRunner implements AttemptControl {
     if (attempt.stopping === undefined)
       this.checkpointStopping(attempt, { cause, graceMs, ...(verdict && { verdict }) });
     // An eviction had left the attempt some time. That ends now, also for a restarted agent.
-    else if (attempt.stopping.atAgeMs !== undefined)
-      this.checkpointStopping(attempt, { cause: attempt.stopping.cause, graceMs });
+    else if (attempt.stopping.atAgeMs !== undefined) {
+      const { cause, verdict } = attempt.stopping;
+      this.checkpointStopping(attempt, { cause, graceMs, ...(verdict && { verdict }) });
+    }
     // The chart ignores this if the attempt is already being killed with a grace period at least as
     // short.
     attempt.lifecycle.trySend({ type: 'KILL_REQUESTED', graceMs });
   }
 
   /** Warns the attempt, and stops it `warningMs` later. Until then it runs, but any exit is a kill. */
-  evict(attempt: Attempt, graceMs: number, warningMs: number): void {
+  evict(
+    attempt: Attempt,
+    graceMs: number,
+    warningMs: number,
+    cause: 'requested' | 'agentShutdown' = 'requested',
+    verdict?: Verdict,
+  ): void {
     if (!isUnderWay(attempt) || attempt.task!.executor === 'custom')
-      this.stop(attempt, 'requested', graceMs);
+      this.stop(attempt, cause, graceMs, verdict);
     else if (attempt.stopping === undefined) {
       const atAgeMs = this.getAgeMs(attempt) + warningMs;
-      this.checkpointStopping(attempt, { cause: 'requested', graceMs, atAgeMs });
+      this.checkpointStopping(attempt, { cause, graceMs, atAgeMs, ...(verdict && { verdict }) });
     }
   }
 
@@ -357,7 +380,7 @@ export class AttemptRunner implements AttemptControl {
   }
 
   /**
-   * Signals only after the stop reason is checkpointed. Otherwise a recovered agent would mistake
+   * Signals only after the stop reason is saved. Otherwise a recovered agent would mistake
    * the exit for the task's own.
    */
   signal(attempt: Attempt, signal: 'SIGTERM' | 'SIGKILL'): void {
@@ -395,10 +418,18 @@ export class AttemptRunner implements AttemptControl {
       this.getProcessExecutor(attempt).abandon?.(attemptId);
       if (reason.graceMs === 0) this.raisePriority(attempt);
     }
-    this.deps.journal.add({ kind: 'stopping', attemptId, ...reason }, () => {
+    const onSaved = () => {
+      timer.cancel();
+      if (stopping.saved) return;
       stopping.saved = true;
       if (attempt.stopping === stopping) this.onStoppingSaved(attempt);
+    };
+    const timer = this.deps.clock.after(JOURNAL_WAIT_MS, () => {
+      if (attempt.started !== undefined)
+        this.deps.processes.stopNotes?.write(attemptId, reason.cause);
+      onSaved();
     });
+    this.deps.journal.add({ kind: 'stopping', attemptId, ...reason }, onSaved);
   }
 
   /**

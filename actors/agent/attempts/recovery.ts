@@ -59,9 +59,10 @@ function recoverLive(
   task: AssignedTask,
   deps: RecoveryDeps,
 ): void {
-  const { attemptId, stopping, lastUpdate } = checkpoint;
+  const { attemptId, lastUpdate } = checkpoint;
   // The agent may have crashed after it started the process, and before it checkpointed that.
   const started = checkpoint.started ?? deps.runner.findStarted(task);
+  const stopping = checkpoint.stopping ?? (started && deps.runner.findNotedStop(task));
   const attempt = deps.admit(attemptId, task, started === undefined ? undefined : 'running');
   attempt.stopping = stopping && { ...stopping, saved: true };
   attempt.started = started;

@@ -32,16 +32,8 @@ it.each<[string, (world: AgentWorld) => void]>([
       world.restart();
     },
   ],
-  [
-    'a stop without a master',
-    (world) => {
-      world.answers = false;
-      world.run(6_000);
-      world.stop();
-    },
-  ],
 ])('an old attempt gets only SIGKILL after %s', (_path, end) => {
-  const { world, signals } = running({ tasksAtStop: () => 'requeue' });
+  const { world, signals } = running();
   end(world);
   world.run(100);
   expect(signals).toEqual(['SIGKILL']);

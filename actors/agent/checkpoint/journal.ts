@@ -51,7 +51,7 @@ export class Journal {
   /**
    * Replays the journal; must be called first. Truncates a torn tail and rewrites the rest: if the
    * previous process died of a failed sync, the content may exist only in the page cache, and a
-   * status that is reported to a master must survive a host crash. Throws DISK_FAILED.
+   * status that is reported to a master must survive a host crash. Throws DISK_FAILED if it cannot read.
    */
   recover(): Replayed {
     const file = this.storage.list().find((entry) => entry.name === JOURNAL_FILE);
@@ -72,7 +72,13 @@ export class Journal {
       this.log.warn('truncated torn tail of the journal', { bytes: content.length - frames.end });
     // Rewrite from offset 0: the file does not record how far it was synced, and compaction keeps
     // it short.
-    this.storage.truncate(JOURNAL_FILE, frames.end, 0);
+    try {
+      this.storage.truncate(JOURNAL_FILE, frames.end, 0);
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      // Only a running agent can stop its tasks. It replaces the file as soon as the disk allows.
+      this.log.error('the journal cannot be written', { reason: error.message });
+    }
     this.bytes = frames.end;
     return replay(records);
   }
@@ -141,7 +147,7 @@ export class Journal {
   }
 }
 
-/** A failed write is fatal: the process exits, and recovers its tasks once the disk works again. */
+/** A write that the storage does not repeat is fatal: the process exits, and recovers its tasks once the disk works again. */
 export function throwOnFailure(failure: StorageFailure | undefined): void {
   if (failure !== undefined) throw new MesozooError(failure.code, failure.message);
 }

@@ -107,8 +107,6 @@ export class Registration {
   private round: number;
   /** The value of `round` when the last launch was accepted. Earlier rounds' reports lack it. */
   private lastLaunchRound = 0;
-  /** Set from a completed registration until the pings are missed. */
-  private isInContact = false;
   /** Set if the leader has announced the end of its recovery. */
   private spreadMs: number | undefined;
   private lastMessageAtMs = 0;
@@ -166,11 +164,6 @@ export class Registration {
   /** Whether the agent is registered and was not rejected. */
   get isAdmitted(): boolean {
     return this.lifecycle.matches('registered') && !this.isRejected;
-  }
-
-  /** Whether a master may have given up our attempts, and not have told us yet. */
-  get mayBeGivenUp(): boolean {
-    return !this.isInContact || this.hasMissedPings();
   }
 
   /** The leading master, if the agent is registered with it. Status updates and usage go there. */
@@ -413,7 +406,6 @@ export class Registration {
     }
     const first = this.registeredEpoch !== epoch || !this.lifecycle.matches('registered');
     this.registeredEpoch = epoch;
-    this.isInContact = true;
     this.spreadMs = undefined;
     this.deps.onRegistered(abandon, this.sentAllUpdates);
     this.lifecycle.trySend({ type: 'REGISTERED' });
@@ -466,7 +458,6 @@ export class Registration {
   }
 
   private pingsMissed(): void {
-    this.isInContact = false;
     this.silentSinceMs = this.deps.clock.monotonicMs();
     if (!this.lifecycle.trySend({ type: 'PINGS_MISSED' }) || this.isRejected) return;
     this.deps.log.warn('ping timeout: registering with the master again', {

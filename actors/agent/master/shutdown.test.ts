@@ -1,5 +1,6 @@
 /** Tests attempts across an agent shutdown, a host reboot and a change of the wall clock. */
 import { expect, it, vi } from 'vitest';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { HostShutdown } from '../../ports/host-shutdown.ts';
 import type { AgentOptions } from '../model/options.ts';
 import type { Uptime } from '../model/run-time.ts';
@@ -46,10 +47,10 @@ it('a shutdown that requeues reports its tasks as lost with their host', () => {
   expect(world.sent.at(-1)?.message).toMatchObject({ type: 'leaving', restarts: false });
 });
 
-it('an instance that no master retires gets its full grace period, and a batch task 3 s', () => {
+it('an instance that no master retires gets its full grace period', () => {
   const world = AgentWorld.registered({ tasksAtStop: () => 'requeue' });
   world.launch('db.1', { killGraceMs: 60_000, info: { command: DB_COMMAND } });
-  world.launch('batch.1', { killGraceMs: 60_000 });
+  world.launch('batch.1');
   const { onSignal } = world.processes;
   world.processes.onSignal = (process, signal) => signal === 'SIGKILL' && onSignal(process, signal);
   const stopped = world.stop();
@@ -63,6 +64,105 @@ it('an instance that no master retires gets its full grace period, and a batch t
   expect(stopped.done).toBe(true);
   expect(world.updates('db.1').at(-1)?.message).toContain('after its grace period of 60 s');
   expect(world.agent.shutdownReport?.killed).toEqual([{ name: 'db[0]', graceSeconds: 60 }]);
+});
+
+const WARNING = { completion_warning: { signal: 'SIGUSR1', before: { nanoseconds: 20e9 } } };
+
+/** Runs a task that ignores its signals, with a warning of 20 s and a grace period of 30 s. */
+function runSlowTask(host: Partial<HostShutdown> = {}, options: Partial<AgentOptions> = {}) {
+  const statuses = new Set<string>();
+  const hostShutdown: HostShutdown = {
+    readCatalog: () => [],
+    readPeers: () => ({ instances: [], isComplete: true }),
+    publish: ([first]) => first && statuses.add(`${first.index} ${first.status}`),
+    withdraw: () => true,
+    isHurried: () => false,
+    readTimeLeftMs: () => Infinity,
+    ...host,
+  };
+  const world = AgentWorld.registered({ tasksAtStop: () => 'requeue', hostShutdown, ...options });
+  const variables = [{ name: 'MESOZOO_TASK_NUMBER', value: '12' }];
+  const command = { shell: true, value: 'train', environment: { variables } };
+  const launch = launchMessage('7.1', { killGraceMs: 30_000, info: { ...WARNING, command } });
+  world.sendFromMaster({ ...launch, prerequisites: [] });
+  world.run(100);
+  const signals: [string, number][] = [];
+  const { onSignal } = world.processes;
+  let beganAtMs = 0;
+  world.processes.onSignal = (process, signal) => {
+    signals.push([signal, Math.round((world.clock.monotonicMs() - beganAtMs) / 1000)]);
+    if (signal === 'SIGKILL') onSignal(process, signal);
+  };
+  const stop = () => {
+    beganAtMs = world.clock.monotonicMs();
+    const stopped = world.stop();
+    world.run(100_000);
+    expect(stopped.done).toBe(true);
+    return Object.fromEntries(signals.toReversed());
+  };
+  return { world, stop, statuses };
+}
+
+it('a task gets its warning and its grace period, says so, and is requeued', () => {
+  const { world, stop, statuses } = runSlowTask();
+  expect(stop()).toEqual({ SIGUSR1: 0, SIGTERM: 20, SIGKILL: 50 });
+  expect([...statuses]).toEqual([
+    '12 has up to 20 s to save after its warning',
+    '12 has up to 30 s to exit',
+  ]);
+  expect(world.updates('7.1').at(-1)).toMatchObject({ reason: 'REASON_AGENT_RESTARTED' });
+});
+
+it('a task gets the same time from an agent that has lost its master', () => {
+  const { world, stop } = runSlowTask();
+  world.answers = false;
+  world.restart();
+  expect(stop()).toEqual({ SIGUSR1: 0, SIGTERM: 20, SIGKILL: 50 });
+});
+
+it('a warning lasts no longer than the operator allows', () => {
+  const { stop } = runSlowTask({}, { timing: { warningMsMax: 5000 } });
+  expect(stop()).toEqual({ SIGUSR1: 0, SIGTERM: 5, SIGKILL: 35 });
+});
+
+it("the init system's deadline shortens the warning before the grace period", () => {
+  const { stop } = runSlowTask({ readTimeLeftMs: () => 50_000 });
+  expect(stop()).toEqual({ SIGUSR1: 0, SIGTERM: 10, SIGKILL: 39 });
+});
+
+it('a hurry ends the warning, and leaves 3 s', () => {
+  let polls = 0;
+  const { world, stop } = runSlowTask({ isHurried: () => ++polls > 25 });
+  expect(stop()).toEqual({ SIGUSR1: 0, SIGTERM: 5, SIGKILL: 8 });
+  expect(world.updates('7.1').at(-1)).toMatchObject({ reason: 'REASON_AGENT_RESTARTED' });
+});
+
+it.each([
+  ['a kill', (world: AgentWorld) => world.kill('a.1', 3000), 'TASK_KILLED'],
+  ['a shutdown', (world: AgentWorld) => void world.stop(), 'TASK_LOST'],
+])('%s signals without the journal, and the exit is not taken for a result', (_, stop, state) => {
+  const { world, last } = running({ tasksAtStop: () => 'requeue' });
+  const append = vi.spyOn(world.storage, 'append').mockImplementation(() => undefined);
+  world.processes.onSignal = () => world.processes.end('a.1', { kind: 'exited', exitCode: 0 });
+  stop(world);
+  world.run(2000);
+  expect(world.processes.all.get('a.1')!.signals).toEqual(['SIGTERM']);
+  append.mockRestore();
+  world.restart();
+  expect(last()?.state).toBe(state);
+});
+
+it('an agent that cannot rewrite its journal starts, and kills', () => {
+  const { world } = running();
+  vi.spyOn(world.storage, 'truncate').mockImplementation(() => {
+    throw new MesozooError('DISK_FAILED', 'EPERM');
+  });
+  for (const write of ['append', 'replace'] as const)
+    vi.spyOn(world.storage, write).mockImplementation(() => undefined);
+  world.restart();
+  world.kill('a.1', 3000);
+  world.run(2000);
+  expect(world.processes.running()).toEqual([]);
 });
 
 it.each([

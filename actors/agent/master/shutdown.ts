@@ -1,23 +1,15 @@
 /**
- * Graceful shutdown of an agent: stops or keeps its attempts, and waits a limited time for them and
- * for the master's acknowledgements. The instances of services get as long as they need
- * (instance-stopper.ts).
+ * Graceful shutdown of an agent: keeps its attempts or stops them (attempt-stopper.ts), and then
+ * waits a limited time for the master's acknowledgements.
  */
 
 import type { Clock, Logger } from '../../ports/actor.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
-import {
-  type Attempt,
-  getInstance,
-  getKillGraceMs,
-  isBatch,
-  isUnderWay,
-  isWaiting,
-} from '../model/attempt.ts';
+import { type Attempt, isUnderWay, isWaiting } from '../model/attempt.ts';
 import type { AgentTiming, TasksAtStop } from '../model/options.ts';
-import type { Verdict } from '../model/status.ts';
+import { requeued } from '../model/status.ts';
 import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
-import { InstanceStopper, type InstanceStopperDeps } from './instance-stopper.ts';
+import { AttemptStopper, type AttemptStopperDeps } from './attempt-stopper.ts';
 import type { Registration } from './registration.ts';
 
 /** The numbers of attempts that the shutdown ended, and left running. */
@@ -28,13 +20,10 @@ export interface ShutdownReport {
   readonly killed?: readonly { readonly name: string; readonly graceSeconds: number }[];
 }
 
-const requeued: Verdict = {
-  state: 'TASK_LOST',
-  reason: 'REASON_AGENT_RESTARTED',
-  message: 'The agent was stopped',
-};
+/** A process may survive even SIGKILL, as on a hung file system. We then exit without its end. */
+export const GIVE_UP_MS = 6_000;
 
-export interface ShutdownDeps extends Pick<InstanceStopperDeps, 'catalog' | 'host' | 'asksMaster'> {
+export interface ShutdownDeps extends Pick<AttemptStopperDeps, 'catalog' | 'host' | 'asksMaster'> {
   readonly clock: Clock;
   readonly log: Logger;
   readonly timing: AgentTiming;
@@ -45,7 +34,7 @@ export interface ShutdownDeps extends Pick<InstanceStopperDeps, 'catalog' | 'hos
 
 export class Shutdown {
   /** Undefined if the attempts keep running. */
-  instances: InstanceStopper | undefined;
+  stopper: AttemptStopper | undefined;
   private readonly deps: ShutdownDeps;
   private readonly tasks: TasksAtStop;
   /** Undefined once the shutdown is complete. */
@@ -60,7 +49,7 @@ export class Shutdown {
 
   get report(): ShutdownReport {
     const running = [...this.deps.attempts.live()].length;
-    const killed = this.instances?.listKilled() ?? [];
+    const killed = this.stopper?.listKilled() ?? [];
     return { ended: this.ended, running, ...(killed.length > 0 && { killed }) };
   }
 
@@ -70,31 +59,21 @@ export class Shutdown {
   }
 
   begin(): void {
-    const { attempts, timing, clock, registration } = this.deps;
+    const { attempts, timing, clock } = this.deps;
     attempts.stopAdmitting();
     const live = [...attempts.live()];
     if (this.tasks !== 'keep') this.ended = live.filter(({ started }) => started).length;
-    const instances: Attempt[] = [];
-    for (const attempt of live) {
-      // An attempt that has not begun to launch is always released, so that it can run elsewhere.
-      const hasBegun = !isWaiting(attempt);
-      if (hasBegun && this.tasks === 'keep') continue;
-      if (hasBegun && getInstance(attempt) !== undefined) instances.push(attempt);
-      // We have lost the master, so the task may be running elsewhere by now: see `mayBeSuperseded`.
-      else if (isBatch(attempt) && registration.mayBeGivenUp) this.stop(attempt, 0);
-      else this.stop(attempt, Math.min(timing.stopGraceMaxMs, getKillGraceMs(attempt)));
-    }
-    // A process may survive even SIGKILL, as on a hung file system. We then exit without its end,
-    // after the grace period and the time for acknowledgements. That time begins only when the
-    // instances of services, which have grace periods of their own, have ended or been killed.
-    const forceMs = timing.stopGraceMaxMs + 2 * timing.stopAcknowledgeMs;
-    const onDone = () => clock.after(forceMs, () => this.finish('timed out waiting for attempts'));
+    const begun = live.filter((attempt) => !isWaiting(attempt));
+    // An attempt that has not begun to launch is always released, so that it can run elsewhere.
+    for (const attempt of live) if (isWaiting(attempt)) this.stop(attempt, 0);
+    const onDone = () =>
+      clock.after(GIVE_UP_MS, () => this.finish('timed out waiting for attempts'));
     if (this.tasks === 'keep') onDone();
     else {
       const stop = this.stop.bind(this);
-      const deps = { ...this.deps, hurriedGraceMs: timing.stopGraceMaxMs, stop, onDone };
-      this.instances = new InstanceStopper(deps, instances);
-      this.instances.run();
+      const deps = { ...this.deps, warningMsMax: timing.warningMsMax, stop, onDone };
+      this.stopper = new AttemptStopper(deps, begun);
+      this.stopper.run();
     }
   }
 
@@ -124,9 +103,11 @@ export class Shutdown {
     for (const done of waiting) done();
   }
 
-  private stop(attempt: Attempt, graceMs: number): void {
+  private stop(attempt: Attempt, graceMs: number, warningMs = 0): void {
+    const { runner } = this.deps.attempts;
     const verdict = isWaiting(attempt) ? undefined : requeued;
-    this.deps.attempts.runner.stop(attempt, 'agentShutdown', graceMs, verdict);
+    if (warningMs > 0) runner.evict(attempt, graceMs, warningMs, 'agentShutdown', verdict);
+    else runner.stop(attempt, 'agentShutdown', graceMs, verdict);
   }
 
   private finish(reason: string): void {

@@ -67,7 +67,7 @@ export interface Attempt {
   warnedLimitMs?: number | undefined;
   /** Why the master kills the attempt, if not simply on request. Checkpointed with `stopping`. */
   killCause?: MasterMessages['kill']['cause'];
-  /** `saved` is true once the stop reason is checkpointed. */
+  /** `saved` is true once the stop reason is checkpointed, or else noted in the sandbox. */
   stopping?: Stopping & { readonly saved: boolean };
   /** Set once an instance has needed SIGKILL: the grace period that it had. Not checkpointed. */
   killedAfterMs?: number;
@@ -130,13 +130,17 @@ export function getKillGraceMs({ task }: Pick<Attempt, 'task'>): number {
 }
 
 /** Returns undefined unless the attempt is an instance of a service. */
-export function getInstance({
-  task,
-}: Pick<Attempt, 'task'>): { service: string; index: string } | undefined {
-  const variables = task?.info.command?.environment?.variables;
-  const read = (wanted: string) => variables?.find(({ name }) => name === wanted)?.value;
-  const [service, index] = [read('MESOZOO_SERVICE'), read('MESOZOO_INSTANCE')];
+export function getInstance(
+  attempt: Pick<Attempt, 'task'>,
+): { service: string; index: string } | undefined {
+  const service = getVariable(attempt, 'MESOZOO_SERVICE');
+  const index = getVariable(attempt, 'MESOZOO_INSTANCE');
   return service === undefined || index === undefined ? undefined : { service, index };
+}
+
+/** Returns a variable that the master has set, outside the encrypted payload. */
+export function getVariable({ task }: Pick<Attempt, 'task'>, name: string): string | undefined {
+  return task?.info.command?.environment?.variables.find((one) => one.name === name)?.value;
 }
 
 /** Whether the attempt is of a submitted task, and neither a service's nor a framework's. */
@@ -145,15 +149,11 @@ export function isBatch(attempt: Pick<Attempt, 'task'>): boolean {
 }
 
 /**
- * Whether the attempt is being stopped while a later attempt of its task may run, or have run: the
- * master has abandoned it, or the agent shuts down without a master and so allows no grace period.
+ * Whether the master has abandoned the attempt, so that a later one of its task may run, or have run.
  * It gets only SIGKILL, because a handler that cleans up would remove the later attempt's files.
  */
 export function mayBeSuperseded(attempt: Attempt): boolean {
-  const { cause, graceMs } = attempt.stopping ?? {};
-  return (
-    (cause === 'abandoned' || (cause === 'agentShutdown' && graceMs === 0)) && isBatch(attempt)
-  );
+  return attempt.stopping?.cause === 'abandoned' && isBatch(attempt);
 }
 
 /** Makes the terminal status of an instance say that it needed SIGKILL. */

@@ -113,8 +113,8 @@ export interface AgentTiming {
   readonly sandboxRetentionMs: number;
   readonly sandboxesKept: number;
   readonly sandboxBytesMax: number;
-  /** At shutdown: caps the grace period of batch tasks, and in a hurry that of instances. */
-  readonly stopGraceMaxMs: number;
+  /** At shutdown: the longest time that a task gets after its warning signal. */
+  readonly warningMsMax: number;
   /** At shutdown: how long to wait for the last updates to be acknowledged. */
   readonly stopAcknowledgeMs: number;
   /** The journal is compacted when it exceeds this size. */
@@ -136,7 +136,7 @@ export const defaultAgentTiming: AgentTiming = {
   sandboxRetentionMs: 7 * 24 * 3_600_000,
   sandboxesKept: 100_000,
   sandboxBytesMax: 1024 ** 3,
-  stopGraceMaxMs: 3_000,
+  warningMsMax: 300_000,
   stopAcknowledgeMs: 1_500,
   journalCompactBytes: 4 * 1024 * 1024,
 };

@@ -15,6 +15,12 @@ export type Verdict = Pick<
   'state' | 'reason' | 'message' | 'revocation' | 'hostCrashed'
 >;
 
+export const requeued: Verdict = {
+  state: 'TASK_LOST',
+  reason: 'REASON_AGENT_RESTARTED',
+  message: 'The agent was stopped',
+};
+
 export interface Stopping {
   readonly cause: StopCause;
   readonly graceMs: number;

@@ -88,6 +88,11 @@ export class FakeProcesses implements Processes {
   /** The effect of a signal. By default it kills the process. */
   onSignal: (process: FakeProcess, signal: TaskSignal) => void = (process, signal) =>
     this.end(process.spec.sandbox, { kind: 'signalled', signal });
+  private readonly notes = new Map<string, string>();
+  readonly stopNotes = {
+    write: (sandbox: string, cause: string) => void this.notes.set(sandbox, cause),
+    read: (sandbox: string) => this.notes.get(sandbox),
+  };
   private readonly clock: FakeClock;
 
   constructor(clock: FakeClock) {

@@ -21,7 +21,7 @@ import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { CheckResults } from '#protocol/tasks/check-results.ts';
-import { getTaskGraceMs } from '#protocol/tasks/spec/task-info.ts';
+import { getTaskGraceMs, getTaskWarningMs } from '#protocol/tasks/spec/task-info.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import type { Report } from '#protocol/tasks/task-views.ts';
 import { storedLaunch } from '#protocol/znodes/stored-records.ts';
@@ -370,9 +370,5 @@ export function getKillGraceMs({ killGraceMs, info }: Launch): number {
  * grace period of its own leaves none.
  */
 export function getWarningMs({ killGraceMs, info }: Launch, warningMsMax: number): number {
-  if (killGraceMs !== undefined || info.completion_warning === undefined) return 0;
-  // A warning without time is still sent.
-  return Math.ceil(
-    Math.min(warningMsMax, Math.max(1, info.completion_warning.before.nanoseconds / 1e6)),
-  );
+  return killGraceMs === undefined ? getTaskWarningMs(info, warningMsMax) : 0;
 }

@@ -58,7 +58,7 @@ export const executionFields = {
     .strictObject({ ...signalFields, beforeSeconds: z.number().min(0).max(31_536_000) })
     .optional()
     .describe(
-      'Sends a signal this long before `timeoutSeconds` expires, or a preemption or drain stops the task, so that it can save its work',
+      'Sends a signal this long before `timeoutSeconds` expires, or a preemption, drain or shutdown stops the task, so that it can save its work',
     ),
   healthCheck: healthRequest
     .optional()

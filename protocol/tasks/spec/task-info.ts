@@ -228,6 +228,18 @@ export function getTaskGraceMs({ kill_policy }: Pick<TaskInfo, 'kill_policy'>): 
   return getPolicyGraceMs(kill_policy) ?? DEFAULT_GRACE_MS;
 }
 
+/** Returns the time between the warning signal and SIGTERM, or 0 for a task without a warning. */
+export function getTaskWarningMs(
+  { completion_warning }: Pick<TaskInfo, 'completion_warning'>,
+  warningMsMax: number,
+): number {
+  if (completion_warning === undefined) return 0;
+  // A warning without time is still sent.
+  return Math.ceil(
+    Math.min(warningMsMax, Math.max(1, completion_warning.before.nanoseconds / 1e6)),
+  );
+}
+
 /** Returns the policy's grace period in milliseconds, or undefined if it has none. */
 export function getPolicyGraceMs(policy: TaskInfo['kill_policy']): number | undefined {
   const nanoseconds = policy?.grace_period?.nanoseconds;

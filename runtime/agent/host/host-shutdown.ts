@@ -5,13 +5,14 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { basename, join, resolve } from 'node:path';
-import type { HostShutdown, StoppingInstance } from '#actors/ports/host-shutdown.ts';
+import type { HostShutdown, StoppingTask } from '#actors/ports/host-shutdown.ts';
 import {
   anyNumber,
   anyText,
   type Checked,
   integer,
   list,
+  optional,
   parseChecked,
   record,
 } from '#protocol/core/checks.ts';
@@ -37,7 +38,7 @@ const storedProgress = record({
   pid: integer(2),
   /** The host's uptime, which no change of the clock affects. */
   uptime: record({ bootId: anyText, ms: anyNumber }),
-  instances: list(record({ service: anyText, index: anyText, status: anyText })),
+  instances: list(record({ service: optional(anyText), index: anyText, status: anyText })),
 });
 export type ShutdownProgress = Checked<typeof storedProgress>;
 
@@ -56,7 +57,7 @@ export function readShutdownProgress(proxyDirectory: string): ShutdownProgress[]
       .filter(({ uptime }) => uptime.bootId === now.bootId && now.ms - uptime.ms < STALE_MS)
       .filter(({ pid, instances }) => instances.length === 0 || sendSignal(pid, 0));
   } catch {
-    // No service has ever existed, or an agent that starts has just removed its file.
+    // The directory does not exist yet, or an agent that starts has just removed its file.
     return [];
   }
 }
@@ -87,8 +88,8 @@ export class LocalHostShutdown implements HostShutdown {
     return readCatalog(this.directory).entries;
   }
 
-  publish(instances: readonly StoppingInstance[]): void {
-    // The supervisor sends this signal when the operator asks not to wait for the instances.
+  publish(instances: readonly StoppingTask[]): void {
+    // The supervisor sends this signal when the operator asks not to wait for the tasks.
     if (process.listenerCount(HURRY_SIGNAL) === 0 && instances.length > 0)
       process.on(HURRY_SIGNAL, () => {
         this.hasHurrySignal = true;

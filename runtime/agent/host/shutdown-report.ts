@@ -17,7 +17,7 @@ import { tryReadText } from '../../basics/try-read.ts';
 
 /** Makes the agent requeue its tasks and stop. So does SIGUSR2. */
 export const REQUEUE_TASKS_SIGNAL = 'SIGPWR';
-/** Makes an agent that shuts down signal its instances at once. Any other process ignores it. */
+/** Makes an agent that shuts down signal its tasks at once. Any other process ignores it. */
 export const HURRY_SIGNAL = 'SIGWINCH';
 
 const FILE = 'stopped.json';

@@ -61,7 +61,9 @@ import {
   parseStarted,
   readSandboxEndMs,
   readStarted,
+  readStopNote,
   type StartRecord,
+  writeStopNote,
 } from '../sandbox/runs.ts';
 import { TemporaryDirectories } from '../sandbox/temporary.ts';
 import { Trash } from '../sandbox/trash.ts';
@@ -327,6 +329,11 @@ export class LinuxProcesses implements Processes {
   probeDirectory(...[request, done]: Parameters<Processes['probeDirectory']>): void {
     void this.prober.probe(request).then(done);
   }
+
+  readonly stopNotes = {
+    write: (sandbox: string, cause: string) => writeStopNote(this.getSandboxPath(sandbox), cause),
+    read: (sandbox: string) => readStopNote(this.getSandboxPath(sandbox)),
+  };
 
   readonly listSandboxes = () => listSandboxes(this.root);
   readonly readSandboxEndMs = (sandbox: string) => readSandboxEndMs(`${this.root}/${sandbox}`);

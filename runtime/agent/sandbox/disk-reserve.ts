@@ -1,5 +1,5 @@
 /**
- * Keeps a reserve file that is deleted when the disk is full. An agent reports no result and kills
+ * Keeps a reserve file that is deleted when the disk is full. An agent reports no result and starts
  * no task while it cannot write its journal, so without the reserve one task could block it for good.
  */
 

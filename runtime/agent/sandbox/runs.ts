@@ -88,6 +88,23 @@ export function setGrace(run: string, isActive: boolean): void {
   }
 }
 
+/** See `Processes.stopNotes`. The target of a short link is stored in its inode. */
+export function writeStopNote(sandbox: string, cause: string): void {
+  try {
+    symlinkSync(cause, getRecordPath(findStarted(sandbox)!.run, 'stop'));
+  } catch {
+    // The first cause stays. Where no note can be written, the wrapper records no exit either.
+  }
+}
+
+export function readStopNote(sandbox: string): string | undefined {
+  try {
+    return readlinkSync(getRecordPath(findStarted(sandbox)!.run, 'stop'));
+  } catch {
+    return undefined;
+  }
+}
+
 export function hasGrace(run: string): boolean {
   return lstatSync(getRecordPath(run, 'grace'), { throwIfNoEntry: false }) !== undefined;
 }

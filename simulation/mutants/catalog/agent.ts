@@ -109,7 +109,7 @@ export const agentMutants: readonly Mutant[] = [
     description: 'At a shutdown an instance gets a tenth of its grace period.',
     edits: [
       {
-        file: 'actors/agent/master/instance-stopper.ts',
+        file: 'actors/agent/master/attempt-stopper.ts',
         find: 'this.signal(entry, graceMs);',
         replace: 'this.signal(entry, graceMs / 10);',
       },

@@ -90,7 +90,7 @@ export const serviceMutants: readonly Mutant[] = [
         replace: '= []',
       },
       {
-        file: 'actors/agent/master/instance-stopper.ts',
+        file: 'actors/agent/master/attempt-stopper.ts',
         find: 'this.listAwaitedDependents(service, candidates)',
         replace: '[]',
       },

@@ -93,7 +93,7 @@ async function ask(deps: QueryDeps, client: JoinApiClient, server: Server): Prom
       client,
       signal: AbortSignal.timeout(CLAIM_TIMEOUT_MS),
       enrollment: () => enrollment,
-      reportError: (text) => reporter.error(text),
+      reportError: (text) => reporter.warn(text),
     }).fetch();
     if (status === undefined || status.servers.some(({ id }) => id === server.id)) throw error;
   }

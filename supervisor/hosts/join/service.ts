@@ -109,7 +109,7 @@ export class JoinService {
         }),
       },
       this.createHandlers(),
-      (error) => this.deps.reporter.error(error.stack ?? error.message),
+      (error) => this.deps.reporter.warn(error.stack ?? error.message),
       (key) => findHostByKey(this.deps.registry(), key) !== undefined,
     );
     const server = this.files.multiplex(secure, (id) => this.lookUpInvitationState(id));

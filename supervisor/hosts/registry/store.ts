@@ -46,7 +46,7 @@ export function parseRegistry(data: Uint8Array | string, version: number): Versi
 /** Watches the registry. An invalid one is reported, because it must not stop every supervisor. */
 export function followRegistry(
   tree: Pick<CoordClient, 'follow'>,
-  reporter: Pick<Reporter, 'error'>,
+  reporter: Pick<Reporter, 'warn'>,
   onChange: (registry: VersionedRegistry) => void,
 ): { stop(): void } {
   return tree.follow('get', treePaths.hostRegistry, (answer) => {
@@ -57,7 +57,7 @@ export function followRegistry(
       onChange(parseRegistry(answer.value.data, answer.value.version));
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      reporter.error(error.message);
+      reporter.warn(error.message);
     }
   });
 }

@@ -47,7 +47,7 @@ const AWAY_GRACE_MS = 3_000;
 export interface RotatorDeps {
   readonly connection: Connection;
   readonly store: Pick<HostRegistryStore, 'read' | 'update'>;
-  readonly reporter: Pick<Reporter, 'error' | 'success'>;
+  readonly reporter: Pick<Reporter, 'warn' | 'success'>;
   secrets(): Secrets;
   /** Resolves when the file, the NATS servers and the certificates have these secrets. */
   applySecrets(secrets: Secrets): Promise<void>;
@@ -79,7 +79,7 @@ export class Rotator {
     this.deps = deps;
     this.reconciler = new Reconciler(
       () => this.reconcile(),
-      (text) => deps.reporter.error(`cannot rotate the secrets, retrying: ${text}`),
+      (text) => deps.reporter.warn(`cannot rotate the secrets, retrying: ${text}`),
     );
   }
 

@@ -96,7 +96,7 @@ export class ImageHost {
     await (await this.client)?.close();
     if (this.ownEngine === undefined) return;
     try {
-      if (existsSync(join(this.directory, '.mesozoo'))) await this.mesozoo('down');
+      if (existsSync(join(this.directory, '.mesozoo'))) await this.mesozoo('down', '--now');
     } finally {
       await this.ownEngine.close();
     }
