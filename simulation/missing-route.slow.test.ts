@@ -175,7 +175,12 @@ test('the leader warns once of a route that both hosts report, until the reports
   request('supervisors.unheard', { host: 'a', others: ['c'] });
   request('supervisors.unheard', { host: 1 });
   for (const endpoint of ['cluster.state', 'cluster.overview'])
-    expect(request(endpoint, {})?.warnings).toEqual([expect.stringContaining('hosts a and c')]);
+    expect(request(endpoint, {})?.problems).toContainEqual(
+      expect.objectContaining({ object: 'route/a/c' }),
+    );
+  expect(request('cluster.state', {})?.warnings).toEqual([
+    expect.stringContaining('hosts a and c'),
+  ]);
   world.runForMs(5000);
   expect(request('cluster.state', {})?.warnings).toEqual([]);
 });

@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { assessHealth, findUpgradeObstacle } from '#protocol/cluster/health.ts';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import { AgentActor } from '../agent/agent.ts';
 import { FakeProcesses } from '../agent/testing/fake-processes.ts';
@@ -61,7 +62,10 @@ function startCluster() {
     original,
     boot,
     bootCopy: (name = 'copy') => boot(name, original.storage.copy(new FakeStorage(clock))),
-    listWarnings: () => cluster.ask('cluster.overview', {}).warnings ?? [],
+    listWarnings: () =>
+      (cluster.ask('cluster.state', {}) as unknown as ClusterState).problems
+        .filter(({ code }) => code === 'MASTER_WARNING')
+        .map(formatProblem),
     expectRunning: (attempts: number) =>
       expect(cluster.get(taskId)).toMatchObject({ state: 'TASK_RUNNING', attempts }),
   };

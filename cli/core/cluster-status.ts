@@ -3,12 +3,10 @@
  * from the znode tree.
  */
 
-import { mapHostNames } from '#protocol/cluster/agent-problems.ts';
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import { assessHealth, type CoordReport, type Health } from '#protocol/cluster/health.ts';
 import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { listServiceProblems } from '#protocol/services/service-alerts.ts';
 import type { ServiceSummary } from '#protocol/services/service-views.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
@@ -75,10 +73,7 @@ export async function readHealth(
     status.coordsRespond || coords.some(({ role, isServing }) => role === 'leading' && isServing);
   const electedHost = status.masters.find(({ isLeader }) => isLeader)?.hostname;
   const services = listing?.services;
-  const nowMs = connection.ports.clock.wallMs();
-  const hostNames = mapHostNames(status.state ?? { agents: [] });
-  const serviceProblems = listServiceProblems(services ?? [], hostNames, nowMs);
-  const health = assessHealth({ ...status, coords, hasQuorum, electedHost, serviceProblems });
+  const health = assessHealth({ ...status, coords, hasQuorum, electedHost });
   return { ...status, coords, health, services };
 }
 
@@ -136,7 +131,7 @@ export function listProcessReleases({ masters, coords, state }: Processes): Proc
 /** Returns undefined unless a process runs a later minor release than the cluster version. */
 export function describePendingFinalization(processes: Processes): string | undefined {
   const clusterVersion = processes.state?.clusterVersion;
-  // No master has answered, or the leader runs a release that reports no cluster version.
+  // No master has answered.
   if (clusterVersion === undefined) return undefined;
   const isLater = ({ version = '' }: ProcessRelease) =>
     isOlderMinorRelease(clusterVersion, version);

@@ -6,7 +6,6 @@ import type { Resources } from '../resources/resources.ts';
 import type { TaskState } from '../tasks/task-states.ts';
 import type { HostSummary } from './host-api.ts';
 import type { Problem } from './problems.ts';
-import type { VolumeAlert } from './volume-usage.ts';
 
 /**
  * A drain in progress. Wall-clock times of its start, and of the deadline at which remaining tasks
@@ -72,28 +71,17 @@ export interface FrameworkView {
 }
 export interface ClusterState {
   readonly cluster: string;
-  /** The minor release that was last finalized, such as `1.3`. */
+  /** The minor release that was last finalized, such as `1.4`. */
   readonly clusterVersion?: string;
   readonly leader: { readonly masterId: string; readonly epoch: number; readonly since: number };
   readonly agents: readonly AgentView[];
   /** Includes those that are down. An agent that was started by hand belongs to none. */
   readonly hosts?: readonly HostSummary[];
   readonly frameworks: readonly FrameworkView[];
-  /** The problems of the servers, which halt an upgrade. `problems` has these and the next four. */
+  /** The most severe first. */
+  readonly problems: readonly Problem[];
+  /** The texts of the servers' problems. `mesozoo upgrade` of release 1.4 waits until there are none. */
   readonly warnings?: readonly string[];
-  /** Recently refused copies of hosts or servers. They degrade the health, but halt no upgrade. */
-  readonly copyWarnings?: readonly string[];
-  /** Volumes that are lost or nearly full. They concern their owners, not the cluster's health. */
-  readonly volumeWarnings?: readonly string[];
-  /** The same warnings, with their volumes. */
-  readonly volumeAlerts?: readonly VolumeAlert[];
-  /**
-   * The work that lacks the permission `docker`. Unlike `warnings`, it does not degrade the cluster's
-   * health, which would halt an upgrade.
-   */
-  readonly imageWarnings?: readonly string[];
-  /** The most severe first. A leader of release 1.3 has no such list. */
-  readonly problems?: readonly Problem[];
   /** Submitted tasks by state. */
   readonly tasks: Readonly<Record<TaskState, number>>;
   readonly coords: readonly {

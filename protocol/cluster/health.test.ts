@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import { listHostProblems } from './agent-problems.ts';
 import { assessHealth, type CoordReport, findUpgradeObstacle, formatHealth } from './health.ts';
-import { formatProblem, type Problem } from './problems.ts';
+import { createMasterWarning, formatProblem, type Problem } from './problems.ts';
 
 const coord = (id: number, fields: Partial<CoordReport> = {}): CoordReport => ({
   ...{ id, role: 'following', ballot: 257, decidedUpTo: 9, zxid: 9, isServing: true },
@@ -8,7 +9,7 @@ const coord = (id: number, fields: Partial<CoordReport> = {}): CoordReport => ({
 });
 const wiped = (id: number) => coord(id, { role: 'catchingUp', members: [], decidedUpTo: 0 });
 const all = [coord(1), coord(2), coord(3)];
-const state = { agents: [] };
+const state = { problems: [] };
 
 test.each([
   ['all members', all],
@@ -58,7 +59,9 @@ test('warnings and unreachable agents degrade the cluster, unless the agent was 
     { agentId: 'b', hostname: 'b', state: 'unreachable', drain: { sinceMs: 1 } },
     { agentId: 'c', hostname: 'c', state: 'active' },
   ] as const;
-  const health = assessHealth({ coords: all, hasQuorum: true, state: { agents, warnings: ['w'] } });
+  const warning = createMasterWarning('history', { message: 'w', remedy: '' });
+  const problems = [...listHostProblems({ agents }), warning];
+  const health = assessHealth({ coords: all, hasQuorum: true, state: { problems } });
   expect(health).toMatchObject({
     status: 'degraded',
     problems: [
@@ -75,7 +78,8 @@ test('a launch problem names its host, unless that is drained', () => {
     { ...agent, agentId: 'b', drain: { sinceMs: 1 } },
   ];
   const hosts = [{ name: 'gpu', agents: ['a'] }];
-  expect(assessHealth({ coords: all, hasQuorum: true, state: { agents, hosts } })).toMatchObject({
+  const problems = [...listHostProblems({ agents, hosts })];
+  expect(assessHealth({ coords: all, hasQuorum: true, state: { problems } })).toMatchObject({
     status: 'degraded',
     problems: [{ message: 'host gpu cannot start some tasks: /home hangs' }],
   });
@@ -95,4 +99,22 @@ test('warnings and muted problems leave the cluster healthy, but a mute permits 
   // The leader has yet to notice that the coord is back.
   expect(describe(all)).toBe('healthy, with 1 warning');
   expect(findUpgradeObstacle(all, state)).toBeUndefined();
+});
+
+test.each([
+  ['MASTER_WARNING', 'history', true],
+  ['MASTER_WARNING', 'route/a/b', true],
+  ['MASTER_WARNING', 'copy/agent/n1', false],
+  ['MASTER_WARNING', 'more', false],
+  ['AGENT_FAULT', 'host/a', false],
+  ['SERVICE_DEGRADED', 'service/web', false],
+] as const)('%s of %s halts an upgrade: %s', (code, object, halts) => {
+  const problems = [{ code, object, severity: 'degraded', message: 'm', remedy: 'r' } as const];
+  expect(findUpgradeObstacle(all, { agents: [], problems })?.code).toBe(halts ? code : undefined);
+});
+
+test('an unreachable agent or a missing leader halts an upgrade', () => {
+  const agents = [{ agentId: 'a', hostname: 'a', state: 'unreachable' }] as const;
+  expect(findUpgradeObstacle(all, { agents, problems: [] })?.code).toBe('AGENT_UNREACHABLE');
+  expect(findUpgradeObstacle(all, undefined)?.code).toBe('NO_MASTER');
 });

@@ -7,9 +7,9 @@ import { type HostReports, listHostProblems } from './agent-problems.ts';
 import type { ClusterState } from './cluster-api.ts';
 import {
   compareSeverity,
-  createMasterWarning,
   getProblemKey,
   isMuted,
+  isServerProblem,
   type Problem,
   type ProblemCode,
   type ProblemText,
@@ -19,7 +19,7 @@ import {
 /** `degraded`: requests are served, but something has failed. `unavailable`: they are not. */
 export type HealthStatus = 'healthy' | 'degraded' | 'unavailable';
 
-/** A problem in `status --json`, which also has the fields of release 1.3. */
+/** A problem in `status --json` and in the response of `/health`. */
 export interface HealthProblem extends Problem {
   /** The same as `severity`. */
   readonly status: Severity;
@@ -48,15 +48,12 @@ export interface CoordReport {
   /** `HOST:PORT` for ZooKeeper clients, even if `/zookeeper/config` does not publish it. */
   readonly clientAddress?: string | undefined;
   readonly version?: string | undefined;
-  /** Whether its ZooKeeper port refuses clients without a login. Release 1.3 cannot. */
+  /** Whether its ZooKeeper port refuses clients without a login. */
   readonly requiresLogin?: boolean | undefined;
   /** Set if the clients' znodes, or the sessions, are near their limit. */
   readonly dataWarning?: ProblemText | undefined;
   readonly sessionWarning?: ProblemText | undefined;
 }
-
-type LeaderState = HostReports &
-  Pick<ClusterState, 'problems' | 'warnings' | 'copyWarnings' | 'volumeAlerts' | 'imageWarnings'>;
 
 export interface HealthInput {
   /** The coords that have replied. */
@@ -66,9 +63,7 @@ export interface HealthInput {
   /** The host of the master that is first in the election, if the caller has read that. */
   readonly electedHost?: string | undefined;
   /** The leading master's state; undefined if none responds. */
-  readonly state: LeaderState | undefined;
-  /** Read only with a leader of release 1.3, which does not assess its services. */
-  readonly serviceProblems?: Iterable<Problem>;
+  readonly state: Pick<ClusterState, 'problems'> | undefined;
 }
 
 const ROLES_WITHOUT_VOTE = ['recovering', 'catchingUp', 'observing'];
@@ -76,7 +71,7 @@ const COORD_CODES: readonly ProblemCode[] = ['COORD_FAILED', 'COORD_WARNING'];
 
 export function assessHealth(input: HealthInput): Health {
   const { coords, hasQuorum, state } = input;
-  const listed = state ? (state.problems ?? [...deriveProblems(state, input)]) : [];
+  const listed = state?.problems ?? [];
   // The leader asks the coords only every few seconds. A script that restarts them one at a time
   // needs the present state, so the replies that we have just received replace the leader's.
   const ofCoords = listCoordProblems(coords, hasQuorum).map((problem) => ({
@@ -109,8 +104,18 @@ export function formatHealth({ status, problems }: Health): string {
  * or service does not, and the upgrade or rollback may be its cure. Nor does a copy that was
  * refused, or anything that a user can cause.
  */
-export function findUpgradeObstacle(coords: readonly CoordReport[], state: HealthInput['state']) {
-  const servers = state && { agents: state.agents, warnings: state.warnings ?? [] };
+export function findUpgradeObstacle(
+  coords: readonly CoordReport[],
+  state: (HostReports & Pick<ClusterState, 'problems'>) | undefined,
+): HealthProblem | undefined {
+  // Of the agents, only those count that the leader still waits for. Its list also has the hosts
+  // that have been down for longer, which the upgrade itself names.
+  const servers = state && {
+    problems: [
+      ...listHostProblems({ agents: state.agents }),
+      ...state.problems.filter(isServerProblem),
+    ],
+  };
   return assessHealth({ coords, hasQuorum: true, state: servers }).problems.find(
     ({ code }) => code !== 'AGENT_FAULT' && code !== 'COORD_WARNING',
   );
@@ -119,21 +124,6 @@ export function findUpgradeObstacle(coords: readonly CoordReport[], state: Healt
 function toHealthProblem(problem: Problem): HealthProblem {
   const host = problem.code === 'AGENT_UNREACHABLE' && problem.object.split('/')[1];
   return { ...problem, status: problem.severity, ...(host && { host }) };
-}
-
-/** A leader of release 1.3 has no list. Its warnings are texts that include their remedies. */
-function* deriveProblems(state: LeaderState, input: HealthInput): Generator<Problem> {
-  const { warnings = [], copyWarnings = [], volumeAlerts = [], imageWarnings = [] } = state;
-  const warning = { severity: 'warning', object: 'cluster', remedy: '' } as const;
-  yield* listHostProblems(state);
-  for (const message of [...warnings, ...copyWarnings])
-    yield createMasterWarning('cluster', { message, remedy: '' });
-  for (const { name, isLost, message } of volumeAlerts) {
-    const code = isLost ? 'VOLUME_LOST' : 'VOLUME_FILLING';
-    yield { ...warning, code, object: `volume/${name}`, message };
-  }
-  for (const message of imageWarnings) yield { ...warning, code: 'IMAGE_DENIED', message };
-  yield* input.serviceProblems ?? [];
 }
 
 function describeMissingLeader({ coords, electedHost }: HealthInput): Problem {

@@ -16,7 +16,6 @@ import type { ClusterState, LendingView, Ratios } from './cluster-api.ts';
 import type { HostSummary } from './host-api.ts';
 import type { Problem } from './problems.ts';
 import type { Amounts } from './role-api.ts';
-import type { VolumeAlert } from './volume-usage.ts';
 
 /** In sort order: states that need attention come first. */
 export const agentStates: readonly AgentState[] = [
@@ -188,11 +187,8 @@ export interface Overview {
   }[];
   /** The first few disconnected frameworks that still have tasks. */
   readonly disconnectedFrameworks: readonly FrameworkRow[];
-  /** The most severe first. A leader of release 1.3 has no such list. */
-  readonly problems?: readonly Problem[];
-  readonly warnings: readonly string[];
-  /** Those of the warnings that are about a volume. */
-  readonly volumeAlerts?: readonly VolumeAlert[];
+  /** The most severe first. */
+  readonly problems: readonly Problem[];
   /**
    * The last hour, oldest first; the last minute is incomplete. Null values are unknown, or 0 ÷ 0.
    */

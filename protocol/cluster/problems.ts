@@ -117,6 +117,12 @@ export function createMasterWarning(object: string, text: ProblemText): Problem 
   return { code: 'MASTER_WARNING', severity: 'degraded', object, ...text };
 }
 
+/** Whether the problem is one of the servers, which halts an upgrade. A refused copy is not. */
+export function isServerProblem({ code, object }: Problem): boolean {
+  // The entry `more` may stand for refused copies.
+  return code === 'MASTER_WARNING' && object !== 'more' && !object.startsWith('copy/');
+}
+
 /** `work` names what uses an image, such as `service web`. */
 export function createImageProblem(owner: string, work: string): Problem {
   const text = { message: `${work} will not start again`, remedy: formatImageDenial(owner) };

@@ -16,14 +16,6 @@ export const UNLIMITED_SIZE = 0;
 
 const WARNING_RATIO = 0.8;
 
-/** A volume that is lost, or else nearly full. */
-export interface VolumeAlert {
-  /** As `formatVolumeName` returns it. */
-  readonly name: string;
-  readonly isLost: boolean;
-  readonly message: string;
-}
-
 /** Returns the name by which both the owner and an operator can address the volume. */
 export function formatVolumeName({ name, owner }: Pick<VolumeView, 'name' | 'owner'>): string {
   return owner === LOCAL_USER ? name : `${name}@${owner}`;

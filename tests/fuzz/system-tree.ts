@@ -104,7 +104,7 @@ export function recover(znodes: Znodes) {
   run(3500);
   // This master has an empty history.
   ask('task.history', { acceptLoss: true });
-  return { cluster, agent, run, ask, warnings: () => ask('cluster.overview').warnings as string[] };
+  return { cluster, agent, run, ask, warnings: () => ask('cluster.state').warnings as string[] };
 }
 
 /** Takes every record through the rest of its life, and throws unless a new task still runs. */

@@ -1,5 +1,6 @@
 /** The permission `docker` for tasks, schedules and frameworks. */
 import { expect, test } from 'vitest';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import { group, launch, task } from '../mesos/scheduler/frameworks.ts';
 import { MultiUserCluster, request } from './multi-user-cluster.ts';
 
@@ -11,6 +12,11 @@ function start(account = { name: 'root', uid: 0 }): MultiUserCluster {
   const users = new MultiUserCluster({ agent: { account, attributes: { docker: 'yes' } } });
   users.cluster.run(4_000);
   return users;
+}
+
+function listDenials(users: MultiUserCluster): string[] {
+  const problems = users.do('local', 'cluster.state').problems as Problem[];
+  return problems.filter(({ code }) => code === 'IMAGE_DENIED').map(({ message }) => message);
 }
 
 test('every kind of submission of an image needs the grant', () => {
@@ -68,17 +74,15 @@ test('after a revocation, what runs goes on, and the rest waits for the grant', 
       summary: expect.stringContaining('grant ada docker'),
     });
   expect(JSON.stringify(users.ask('ada', 'cron.run', { name: 'job' }))).toContain('ada docker');
-  expect(users.do('local', 'cluster.state')).toMatchObject({
-    warnings: [],
-    imageWarnings: [
-      expect.stringMatching(/^schedule job, task 1, task 2, task 3, task 5 will not/),
-    ],
-  });
+  expect(users.do('local', 'cluster.state').warnings).toEqual([]);
+  expect(listDenials(users)).toEqual([
+    expect.stringMatching(/^schedule job, task 1, task 2, task 3, task 5 will not/),
+  ]);
   users.do('local', 'user.grant', grant);
   users.cluster.run(2_000);
   for (const taskId of [requeued, held, queued])
     expect(users.getState(taskId!)).toBe('TASK_RUNNING');
-  expect(users.do('local', 'cluster.state').imageWarnings).toEqual([]);
+  expect(listDenials(users)).toEqual([]);
 });
 
 test.each([
@@ -110,5 +114,5 @@ test.each([
   users.do('local', 'user.revoke', grant);
   web.run();
   expect(web.lastStatus('plain').state).toBe('TASK_RUNNING');
-  expect(`${users.do('local', 'cluster.state').imageWarnings}`).toContain('the framework web');
+  expect(`${listDenials(users)}`).toContain('the framework web');
 });

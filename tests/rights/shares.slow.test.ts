@@ -134,8 +134,8 @@ describe.each(tables)('$what', ({ what, limit = 20, add, remove, change }) => {
     expect(refusal).toContain(`the largest holder is ada, with ${limit / 2}`);
     const message = expect.stringMatching(`ada has used .* ${what}`);
     const problem = expect.objectContaining({ code: 'TABLE_FILLING', owner: 'ada', message });
-    const expected = { warnings: [], problems: expect.arrayContaining([problem]) };
-    expect(users.do('eve', 'cluster.state')).toMatchObject(expected);
+    const expected = { problems: expect.arrayContaining([problem]) };
+    expect(users.do('eve', 'cluster.state')).toMatchObject({ ...expected, warnings: [] });
     expect(users.do('eve', 'cluster.overview')).toMatchObject(expected);
     expectReserve(users, add, limit);
   });

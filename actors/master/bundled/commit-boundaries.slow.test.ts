@@ -52,7 +52,7 @@ function failAtCommit(failAt: number): number {
       crashes: cluster.crashes,
       states: ids.map((id) => cluster.get(id).state),
       started: agent.started.length,
-      warnings: cluster.ask('cluster.overview', {}).warnings,
+      warnings: cluster.ask('cluster.state', {}).warnings,
       agents: cluster.ask('cluster.state', {}).agents,
     },
     `after a failure at commit ${failAt}`,

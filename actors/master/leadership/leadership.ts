@@ -8,6 +8,7 @@
  */
 
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
+import { formatProblem, isServerProblem } from '#protocol/cluster/problems.ts';
 import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
@@ -34,7 +35,6 @@ import { IDLE_TICKS } from '../config/options.ts';
 import { createKernel, type Kernel, type ServingLeadership, tickKernel } from '../kernel/kernel.ts';
 import type { KernelDeps } from '../kernel/layers.ts';
 import type { Counts, LeaderMetricsInput } from '../metrics/prometheus.ts';
-import { toWarningFields } from '../problems/warning-fields.ts';
 import { SupervisorRelay } from '../relay/supervisors.ts';
 import type { SubmissionListener } from '../submissions/listener.ts';
 import { SubmissionServer } from '../submissions/server.ts';
@@ -262,7 +262,7 @@ export class Leadership implements ServingLeadership {
       hosts: this.kernel.hosts.list(),
       frameworks: this.kernel.frameworks.listViews(),
       problems,
-      ...toWarningFields(problems),
+      warnings: problems.filter(isServerProblem).map(formatProblem),
       tasks: this.bundled.countByState(),
     };
   }

@@ -34,7 +34,7 @@ function createLab() {
     cluster.run(10);
   };
   const list = () =>
-    (cluster.ask('cluster.state', {}) as unknown as ClusterState).problems!.filter(
+    (cluster.ask('cluster.state', {}) as unknown as ClusterState).problems.filter(
       ({ code }) => code in hostRemedies,
     );
   /** Lets the hosts report in turn with these offsets. Returns every message that was listed. */

@@ -23,6 +23,7 @@ describe('status', () => {
       },
     ],
     frameworks: [],
+    problems: [],
     tasks: { TASK_RUNNING: 1, TASK_FINISHED: 5 } as ClusterState['tasks'],
     coords: [{ id: 1, role: 'leading', ballot: 257, decidedUpTo: 9, zxid: 12 }],
   } satisfies ClusterState;
@@ -85,20 +86,17 @@ describe('status', () => {
     });
   });
 
-  test('names the services that a lost volume affects in its line, with a leader of release 1.3', async () => {
+  test('names the services that a lost volume affects in its line', async () => {
     const cluster = new FakeCluster({ skipsWaits: true });
-    const down = { state: 'degraded', ready: 0, desired: 1 };
-    const db = { ...down, name: 'db', blockedBy: { kind: 'volume', name: 'data' } };
-    const web = { ...down, name: 'web', blockedBy: { kind: 'service', name: 'db' } };
     const message = 'the volume data is lost';
-    const volumeAlerts = [{ name: 'data', isLost: true, message }];
-    cluster.replies['cluster.state'] = () => ({
-      ...state,
-      volumeWarnings: [message],
-      volumeAlerts,
-    });
+    const down = { code: 'SERVICE_DEGRADED', severity: 'degraded', cause: 'volume/data' };
+    const problems = [
+      { ...down, object: 'service/db', message: 'db is down', remedy: '' },
+      { ...down, object: 'service/web', message: 'web is down', remedy: '' },
+      { code: 'VOLUME_LOST', severity: 'warning', object: 'volume/data', message, remedy: '' },
+    ];
+    cluster.replies['cluster.state'] = () => ({ ...state, problems });
     cluster.replies['znode.children'] = () => ({ children: [] });
-    cluster.replies['service.list'] = () => ({ services: [db, web] });
     expect(await cluster.run('status')).toMatchObject({
       exitCode: 4,
       stdout: expect.stringContaining('Health: degraded'),

@@ -114,7 +114,7 @@ export async function diagnose(
   }
   const hasExternalNats = nats.some(({ level }) => level === 'ok');
   const cluster = await collectFindings({ cluster: connectAndCheck() });
-  const hasListedDisks = report?.state?.problems?.some(({ code }) => code === 'DISK_FILLING');
+  const hasListedDisks = report?.state?.problems.some(({ code }) => code === 'DISK_FILLING');
   const findings = [
     // On an agent-only host, another account than the supervisor's sees no data directory. The
     // host's checks would then report the running supervisor's ports as taken, so we skip them.

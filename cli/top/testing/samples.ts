@@ -45,6 +45,7 @@ export function state(agentCount: number, counts: Partial<Record<TaskState, numb
   const none = Object.fromEntries(taskStates.map((each) => [each, 0]));
   return {
     cluster: 'mz',
+    problems: [],
     frameworks: [] as FrameworkView[],
     leader: { masterId: 'master-1-7f281730', epoch: 31, since: NOW_MS - 61_000 },
     agents: agents(agentCount),

@@ -27,11 +27,6 @@ export const RECENT_FAILURES_QUERY = 'state:failed since:1h';
 const FAILED_NAMES_MAX = 3;
 
 export function getProblemAlerts({ problems }: Overview, nowMs: number): readonly Alert[] {
-  // During an upgrade, this page can come from a standby that is newer than the leader.
-  if (problems === undefined) {
-    const title = 'The leading master runs an earlier release';
-    return [{ severity: 'warn', title, text: 'Run "mesozoo status" to see the problems.' }];
-  }
   return groupByCause(problems).map((problem) => {
     const { code, object, affected, mutedUntilMs } = problem;
     const effects = affected.length === 0 ? '' : ` Affected services: ${affected.join(', ')}.`;

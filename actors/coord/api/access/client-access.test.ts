@@ -179,7 +179,7 @@ test('one coord closes the ZooKeeper port of all to clients without a login', ()
 
   const [first, ...others] = cluster.running();
   const listProblems = (coords: typeof others) =>
-    assessHealth({ coords, hasQuorum: true, state: { agents: [] } }).problems;
+    assessHealth({ coords, hasQuorum: true, state: { problems: [] } }).problems;
   expect(listProblems([first!, ...others])).toEqual([]);
   const ofRelease13 = { ...first!, requiresLogin: undefined };
   expect(listProblems([ofRelease13, ...others])).toMatchObject([

@@ -49,7 +49,7 @@ function setUp(capacityBytes = 100 * KIB) {
 
 test('the smallest coord limits clients on both APIs, and not the cluster', () => {
   const { cluster, send, fill } = setUp();
-  const state = { agents: [] };
+  const state = { agents: [], problems: [] };
   const assess = () => assessHealth({ coords: cluster.running(), hasQuorum: true, state });
   send('create', { path: '/a', data: VALUE });
   expect([fill(5), assess().status]).toEqual([5, 'healthy']);

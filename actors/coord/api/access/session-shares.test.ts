@@ -54,7 +54,7 @@ function setUp() {
     assessHealth({
       coords: cluster.running(),
       hasQuorum: true,
-      state: { agents: [] },
+      state: { problems: [] },
     }).problems.map(({ message }) => message);
   return { cluster, secrets, open, fill, connects, listProblems };
 }

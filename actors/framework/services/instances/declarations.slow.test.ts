@@ -102,6 +102,8 @@ test('a stored version without a container user keeps its account until it sets 
   expect(getNotes()).not.toContain('runs as the account');
 });
 
+const listDenials = () =>
+  world.call('cluster.state').problems.filter(({ code }) => code === 'IMAGE_DENIED');
 const askAsAda = (name: string, request: object) => world.cluster.ask(`as.ada.${name}`, request);
 const applyAsAda = (fields: object = {}) =>
   askAsAda('service.apply', { ...web, ...app, ...fields });
@@ -133,7 +135,7 @@ test.each([{}, { maxSurge: 1 }])(
     world.failOver();
     world.run(700_000);
     expect(world.running).toEqual([world.started[0]]);
-    expect(`${world.call('cluster.state').imageWarnings}`).toMatch(/^service web will not start/);
+    expect(listDenials()[0]?.message).toMatch(/^service web will not start/);
     world.crash(world.running[0]!);
     world.run(10_000);
     expect(world.started).toHaveLength(1);
@@ -164,7 +166,7 @@ test("without the grant, only the account's own agent pulls and runs its image",
   expect(world.finish().state).toBe('succeeded');
   expect(world.started.map(({ agent }) => agent.agentId)).toEqual(Array(3).fill(own.agentId));
   expect(world.agents.map(({ engine }) => engine.images.size > 0)).toEqual([false, false, true]);
-  expect(world.call('cluster.state').imageWarnings).toEqual([]);
+  expect(listDenials()).toEqual([]);
 });
 
 test('grants that were stored as image-user are read and written under their own names', () => {

@@ -34,7 +34,7 @@ function listRunning(processes = world.running): string[] {
 
 const set = (value: string, more = {}) => world.call('secret.set', { name, value, ...more });
 const listProblems = () =>
-  world.call('cluster.overview').problems!.filter(({ code }) => code === 'SECRET_OUTDATED');
+  world.call('cluster.overview').problems.filter(({ code }) => code === 'SECRET_OUTDATED');
 
 /** The fixture's masters have no disk, so the successor must be there to receive the secrets. */
 function failOver(): void {

@@ -1,5 +1,6 @@
 /** Growth, usage and loss of a service's volumes, on a real master. */
 import { beforeEach, describe, expect, test } from 'vitest';
+import { formatProblem } from '#protocol/cluster/problems.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { BatchWork } from '../testing/batch-work.ts';
 import { ServiceCluster, web } from '../testing/service-cluster.ts';
@@ -95,6 +96,12 @@ describe('growth', () => {
   });
 });
 
+const listVolumeProblems = () =>
+  world
+    .call('cluster.overview')
+    .problems.filter(({ code }) => code.startsWith('VOLUME_'))
+    .map(formatProblem);
+
 test('usage is listed, and a nearly full volume is a warning until it has grown', () => {
   const { agent, launch } = findProcess(0)!;
   agent.volumeUsageMiB = { [launch.volumes![0]!.id]: 8.5 };
@@ -102,8 +109,8 @@ test('usage is listed, and a nearly full volume is a warning until it has grown'
   expect(world.status.volumes).toMatchObject([{ name: 'web-data-0', usedMiB: 8.5 }, {}]);
   const warnings = [expect.stringContaining('web-data-0 is 85 % full')];
   expect(world.status.warnings).toEqual(warnings);
-  expect(world.call('cluster.overview').warnings).toEqual(warnings);
-  expect(world.call('cluster.state')).toMatchObject({ warnings: [], volumeWarnings: warnings });
+  expect(listVolumeProblems()).toEqual(warnings);
+  expect(world.call('cluster.state').warnings).toEqual([]);
   world.call('volume.grow', { name: 'web-data-0', sizeMiB: 20 });
   expect(world.status.warnings).toEqual([]);
 });
@@ -123,7 +130,7 @@ describe('loss', () => {
       ready: 2,
       volumes: [{ state: 'used' }, { state: 'used' }],
     });
-    expect(world.call('cluster.overview').warnings).toEqual([]);
+    expect(listVolumeProblems()).toEqual([]);
   };
   const markGone = () =>
     world.call('cluster.gone', { agentId: listVolumes()[0]!.agentId, loseVolumes: true });
@@ -145,7 +152,7 @@ describe('loss', () => {
     });
     expectWait('is gone');
     expect(listVolumes().map(({ state }) => state)).toEqual(['lost', 'used']);
-    expect(world.call('cluster.overview').warnings).toEqual([getMessage()]);
+    expect(listVolumeProblems()).toEqual([getMessage()]);
     expect(() => world.call('volume.remove', { name: 'web-data-0' })).toThrow('volume accept');
     accept();
   });

@@ -16,7 +16,7 @@ let oldId: string;
 const listVolumes = () => world.call('volume.list').volumes;
 const getVolume = (name = NAME) => listVolumes().findLast((one) => one.name === name)!;
 const listPlaces = () => world.running.map(({ agent }) => agent.agentId);
-const listProblems = () => world.call('cluster.state').problems!.map(({ code }) => code);
+const listProblems = () => world.call('cluster.state').problems.map(({ code }) => code);
 const move = (name = NAME, { agentId } = target) => world.call('volume.move', { name, agentId });
 const fillDisk = ({ agentId }: FakeAgent) =>
   world.call('volume.create', { name: `on-${agentId}`, sizeMiB: 900, agentId });

@@ -86,7 +86,7 @@ test.each([
   applyStack(changes, 'v2');
   world.run(40_000);
   expect(listAlerts()).toEqual(['service db has a failed deployment: api,web']);
-  expect(groupByCause(world.call('cluster.overview').problems!)).toMatchObject([
+  expect(groupByCause(world.call('cluster.overview').problems)).toMatchObject([
     { code: 'DEPLOYMENT_FAILED', severity: 'warning', object: 'service/db' },
   ]);
 });
@@ -102,15 +102,13 @@ test('a lost agent is the cause until it is gone, and then its volume is', () =>
   world.addAgent();
   world.run(10_000);
   expect(listAlerts()).toEqual(['volume db-data-0 is lost or full: api,db,web']);
-  expect(groupByCause(world.call('cluster.overview').problems!)).toContainEqual(
+  expect(groupByCause(world.call('cluster.overview').problems)).toContainEqual(
     expect.objectContaining({
       code: 'VOLUME_LOST',
+      object: 'volume/db-data-0',
       affected: expect.arrayContaining(['db', 'web']),
     }),
   );
-  expect(world.call('cluster.overview').volumeAlerts).toMatchObject([
-    { name: 'db-data-0', isLost: true },
-  ]);
 });
 
 test('an unhealthy agent is the cause of the instances that cannot restart there', () => {

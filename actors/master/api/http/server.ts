@@ -156,7 +156,7 @@ export class MasterHttpServer {
     );
     this.coords.query((coords) => {
       // A standby knows only what the coords say.
-      const state = { agents: [], problems: servingLeadership()?.kernel.problems.list() ?? [] };
+      const state = { problems: servingLeadership()?.kernel.problems.list() ?? [] };
       const { problems } = assessHealth({ coords, hasQuorum: hasQuorum(), state });
       // The response is stable: it is empty for a healthy cluster, and ignores the users' services.
       const failures = problems.filter((one) => one.severity !== 'warning' && !isMuted(one));

@@ -5,7 +5,6 @@ import { listAgentProblems } from '#protocol/cluster/agent-problems.ts';
 import type { Overview } from '#protocol/cluster/overview-api.ts';
 import { toAmounts, toQuantities } from '#protocol/resources/quantities.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
-import { toWarningFields } from '../../problems/warning-fields.ts';
 import { explainAbsentAgents } from '../../scheduling/placement/absent-agents.ts';
 import { type AgentRowCache, buildColumns, countByState, sumResources } from './agent-rows.ts';
 import { buildFrameworkRow } from './framework-rows.ts';
@@ -28,8 +27,6 @@ export function buildOverview(
   );
   const first = (wantedState: string) =>
     rows.filter(({ state }) => state === wantedState).slice(0, ALERTS_MAX);
-  const problems = kernel.problems.list();
-  const { warnings, copyWarnings, volumeWarnings, volumeAlerts } = toWarningFields(problems);
   return {
     agents: countByState(rows),
     resources,
@@ -54,9 +51,7 @@ export function buildOverview(
         ? listUnschedulable(kernel, tasks).slice(0, ALERTS_MAX)
         : [],
     disconnectedFrameworks: listDisconnectedFrameworks(kernel).slice(0, ALERTS_MAX),
-    problems,
-    warnings: [...warnings, ...copyWarnings, ...volumeWarnings],
-    volumeAlerts,
+    problems: kernel.problems.list(),
     minutes: kernel.clusterMetrics.minutes(tasks),
   };
 }
