@@ -82,19 +82,6 @@ describe('usage', () => {
     },
   );
 
-  test.each([
-    ['machines', 'host ls', 'host.list'],
-    ['invite', 'host invite', 'host.invite'],
-    ['history', 'status history', 'task.history'],
-  ])('%s is a hidden alias of %s', async (alias, name, endpoint) => {
-    const cluster = new FakeCluster();
-    const reply = { hosts: [], warnings: [], command: endpoint };
-    cluster.replies[endpoint] = () => reply;
-    for (const words of [[alias], name.split(' ')])
-      expect(JSON.parse((await cluster.run(...words, '--json')).stdout)).toEqual(reply);
-    expect((await cluster.run('--help')).stdout).not.toMatch(new RegExp(`^  ${alias} `, 'm'));
-  });
-
   test('--help lists the exit codes, and --version prints the version', async () => {
     expect((await new FakeCluster().run('--help')).stdout).toMatch(/Exit codes:\n +0 /);
     const result = await new FakeCluster().run('--version');

@@ -88,13 +88,6 @@ const commandGroups: Readonly<Record<string, CommandTable>> = {
   },
 };
 
-/** Commands that are now subcommands. Their old names work throughout 1.x, but are not listed. */
-const hiddenAliases: CommandTable = {
-  machines: async () => (await import('./commands/cluster/host.ts')).defineList,
-  invite: async () => (await import('./commands/cluster/host.ts')).defineInvite,
-  history: async () => (await import('./commands/tasks/history.ts')).defineHistory,
-};
-
 /** Runs one command line (without `node` and the script path) and resolves with its exit code. */
 export async function runCommandLine(
   args: readonly string[],
@@ -189,8 +182,6 @@ ${exitCodesHelp}`,
   }));
   for (const { heading, add } of await Promise.all(loading))
     add(program.commandsGroup(heading), deps);
-  for (const [name, load] of Object.entries(hiddenAliases))
-    if (requested.length === 0) (await load())(program.command(name, { hidden: true }), deps);
   // Set last, so that subcommands do not inherit these settings. `help` joins the last group.
   return program
     .helpCommand('help [command]', 'show the help of a command')

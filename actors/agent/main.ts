@@ -25,7 +25,7 @@ import { placeTasks } from '#runtime/agent/cgroups/task-scope.ts';
 import { probeSandbox } from '#runtime/agent/containers/bubblewrap.ts';
 import { ContainerProcesses } from '#runtime/agent/containers/container-processes.ts';
 import { findContainerAddresses } from '#runtime/agent/containers/docker/bridge.ts';
-import { chooseEngineSocket, inheritsEngine } from '#runtime/agent/containers/docker/socket.ts';
+import { chooseEngineSocket } from '#runtime/agent/containers/docker/socket.ts';
 import { EngineMonitor } from '#runtime/agent/containers/engine-monitor.ts';
 import { detectHostResources } from '#runtime/agent/host/host-resources.ts';
 import { LocalHostShutdown } from '#runtime/agent/host/host-shutdown.ts';
@@ -116,10 +116,7 @@ void runProcess({
     const dockerSocket = chooseEngineSocket(config.data, config.dockerSocket, process.env);
     const processes = new ContainerProcesses(sandboxes, log, cgroups, {
       dockerSocket,
-      // An agent that ran containers at this socket before release 1.3 keeps its engine, even one
-      // that we would now refuse, because its services may have nowhere else to restart.
-      acceptsAnyEngine:
-        inheritsEngine(config.data, dockerSocket) || config.attributes.docker === 'yes',
+      acceptsAnyEngine: config.attributes.docker === 'yes',
     });
     const [ofEngine, noSandbox] = await Promise.all([processes.probeEngine(), probeSandbox()]);
     const lending = processes.probeLending(

@@ -17,8 +17,8 @@ export async function readOldestEndMs(
   ids: readonly JobId[] | undefined,
 ): Promise<number> {
   const { nowMs } = await requestTask(call, 'task.list', { ...LIVE, numbers: [] });
-  // A leader of release 1.3 does not tell its time, nor does any to a task without a login. A job
-  // that is named is then never forgotten.
+  // The leader does not tell its time to a task without a login. A job that is named is then never
+  // forgotten.
   if (nowMs === undefined && ids !== undefined) return 0;
   return (nowMs ?? Date.now()) - MIN_JOB_AGE_SECONDS * 1000;
 }

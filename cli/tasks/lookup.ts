@@ -193,8 +193,8 @@ export async function* listProjectedPages<Field extends TaskField>(
 
 /**
  * Lists tasks other than elements by ascending number, in batches, so that a command can print years
- * of history as it reads them. There is at least one batch. The caller must apply `owners` and
- * `untilMs` again. `fields` must include `number`, and works as in `listProjectedPages`.
+ * of history as it reads them. There is at least one batch. `fields` must include `number`, and
+ * works as in `listProjectedPages`.
  */
 export async function* listTaskBatches(
   connection: Connection,
@@ -211,10 +211,6 @@ export async function* listTaskBatches(
       owners,
       untilMs,
       fromNumber,
-    }).catch((error) => {
-      // A leader of release 1.3 refuses these three fields. It may take over between two pages.
-      if (!['UNKNOWN_FIELD', 'BAD_REQUEST'].includes(error.code)) throw error;
-      return readTaskPage(connection, { ...request, after: last?.taskId });
     });
     [last, more] = [page.tasks.at(-1), page.more];
     tasks.push(

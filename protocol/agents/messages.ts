@@ -177,7 +177,7 @@ const newcomer = record({ incarnation: token, location });
 
 /**
  * `afterSerial` is the `serial` of the agent's last registration when the message was sent. An agent
- * ignores a launch from before the last reply that it has seen. Release 1.3 neither sends nor reads it.
+ * ignores a launch from before the last reply that it has seen.
  */
 const fromMaster = { masterId, epoch, incarnation, afterSerial: optional(number) };
 
@@ -334,8 +334,8 @@ const masterMessages = {
     argv: list(requestText),
     env: table(requestText),
     user,
-    /** That of `user`. A master of release 1.3 knows no shares and omits it, which means `all`. */
-    allowance: optional(oneOf([...allowances])),
+    /** That of `user`. */
+    allowance: oneOf([...allowances]),
     terminal: optional(terminalSize),
     buffered: optional(record({ stdin: requestText, timeoutMs: milliseconds })),
   },

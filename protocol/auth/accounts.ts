@@ -46,7 +46,7 @@ export function parseRequestedAccount(
   return mayChoose ? (parseUid(requested) ?? requested) : requested;
 }
 
-/** A message has an account as text, which release 1.3 reads, and says beside it if that is a uid. */
+/** A message has an account as text, and says beside it if that is a uid. */
 export function encodeAccount(account: AccountId | undefined): {
   readonly account: string | undefined;
   readonly isUid?: true;

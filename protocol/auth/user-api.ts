@@ -258,7 +258,7 @@ export interface SessionUser {
   readonly credentialVersion?: string | undefined;
   /** If false, the user has access only as the task's owner. */
   readonly asOperator: boolean;
-  /** In a file grant. A master of release 1.3 omits it, which means `all`. */
+  /** Only in a file grant. */
   readonly allowance?: Allowance | undefined;
 }
 

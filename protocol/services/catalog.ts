@@ -88,7 +88,10 @@ export type CatalogEntry = Checked<typeof catalogEntry>;
 
 /** The state of an agent's proxy. */
 export const proxyReport = record({
-  /** Equal for agents that share a proxy, and empty while none runs. Absent before release 1.2. */
+  /**
+   * Equal for agents that share a proxy, and empty while none runs. A proxy of release 1.1 has none,
+   * and an agent of release 1.4 still passes its reports on.
+   */
   proxyId: optional(text(64)),
   /** The ids of the endpoints that have left the catalog, and whose work postpones their signal. */
   draining: list(text(128)),
@@ -99,13 +102,6 @@ export const proxyReport = record({
   requests: list(record({ service: text(64), version: integer(1), count: integer() })),
 });
 export type ProxyReport = Checked<typeof proxyReport>;
-
-/** Returns undefined for a current proxy. A proxy outlives upgrades. */
-export function describeOutdatedProxy({ proxyId }: ProxyReport): string | undefined {
-  if (proxyId === undefined)
-    return 'release 1.1, which may cut transactions and streamed replies when an instance stops';
-  return undefined;
-}
 
 export function formatConnectionWait(count: number, timeoutSeconds: number): string {
   const connections = count === 1 ? 'connection' : 'connections';

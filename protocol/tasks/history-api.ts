@@ -26,8 +26,8 @@ export interface UsageRow extends Usage {
 
 export interface HistoryView {
   readonly keptMs: number;
-  /** How long a task can be retried, and keeps its idempotency key. Absent before release 1.4. */
-  readonly retryMs?: number;
+  /** How long a task can be retried, and keeps its idempotency key. */
+  readonly retryMs: number;
   readonly bytesMax: number;
   /** The number of ended tasks that are not archived yet. */
   readonly tasksInTree: number;

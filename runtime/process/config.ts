@@ -339,9 +339,9 @@ const schemas = {
       recover: z.enum(['reconnect', 'cleanup']).default('reconnect'),
       /**
        * What happens to tasks on SIGTERM. Use `requeue` if they would die with the agent, as in a
-       * container. `end` is an older name for it.
+       * container.
        */
-      tasksAtStop: z.enum(['keep', 'requeue', 'end']).default('keep'),
+      tasksAtStop: z.enum(['keep', 'requeue']).default('keep'),
       /** The number of agents that share this host's detected resources. */
       agentsPerHost: integer.min(1).max(1000).default(1),
       /** This agent's position among them, which selects its share of the GPUs. */

@@ -16,7 +16,7 @@ import {
   type ProxyStatus,
   type ServiceProxy,
 } from '#actors/ports/service-proxy.ts';
-import { describeOutdatedProxy, type ProxyMetrics } from '#protocol/services/catalog.ts';
+import type { ProxyMetrics } from '#protocol/services/catalog.ts';
 import { raisePriority } from '../basics/cpu-priority.ts';
 import { spawnWithLog } from '../basics/log-file.ts';
 import { getProgramArgs } from '../process/programs.ts';
@@ -128,21 +128,19 @@ export class ProxyClient implements ServiceProxy {
   }
 
   private async useUntilClosed(socket: Socket): Promise<void> {
-    let isChecked = false;
     receiveMessages(socket, (status) => {
       if (isMetricsMessage(status)) {
         this.metrics = status.metrics;
         return;
       }
       if (!isProxyStatus(status)) return this.log.warn('ignoring an invalid status of the proxy');
+      // A proxy outlives upgrades. One without an id does not wait for busy connections when an
+      // instance stops, so `supervise` must start ours in its place.
+      if (status.report.proxyId === undefined)
+        return this.log.warn('replacing the service proxy of an old release', {
+          isKilled: killProxy(this.directory),
+        });
       this.backoffMs = 0;
-      const release = describeOutdatedProxy(status.report);
-      if (!isChecked && release !== undefined)
-        this.log.warn(
-          `the service proxy is that of ${release}: kill it when its connections may break`,
-          { pidFile: join(this.directory, proxyFiles.pid) },
-        );
-      isChecked = true;
       for (const { port, message: reason } of status.report.errors)
         if (!this.loggedErrors.some((logged) => logged.port === port))
           this.log.warn('the service proxy cannot bind a port', { port, reason });

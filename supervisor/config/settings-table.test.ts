@@ -52,7 +52,7 @@ describe.each(settingRows)('the setting $key', ({ key }) => {
   });
 });
 
-test('a setting without `since` is one that release 1.3 accepts', () => {
+test('a setting without `since` is one that release 1.3 had', () => {
   const known = settingRows.filter(({ since }) => since === undefined).map(({ key }) => key);
   expect(known.sort().join(' ')).toBe(
     'address agentRemoveSeconds agents anonymous attributes containerMounts credentials dnsPort dockerSocket healthCheck isolation logLevel masters nats portOffset proxyHost resources warningSecondsMax zooCfg',

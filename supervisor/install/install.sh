@@ -40,11 +40,6 @@ choose_directories() {
   # Hosts may share the home, and none may replace the files that another one runs.
   prefix=~/.local
   home=$prefix/lib/mesozoo-$(uname -n)
-  # A host that joined with release 1.2 still has its installation there, and its unit starts that.
-  # So an upgrade by hand replaces it.
-  if [ -n "$install_only" ] && [ ! -e "$home" ] && [ -e "$prefix/lib/mesozoo" ]; then
-    home=$prefix/lib/mesozoo
-  fi
 }
 
 # unpack NAME DIGEST BYTES DIRECTORY: downloads, verifies and extracts an archive.

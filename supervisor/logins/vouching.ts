@@ -33,8 +33,8 @@ type User = Pick<UserRecord, 'account' | 'groups'>;
 
 /** Returns a function that says why no host may vouch for a user, if so. */
 export function createVouchingRule({ users, grants, accounts, clusterAccounts }: VouchingFacts) {
-  // An agent of release 1.3 takes digits for a uid, and a cluster's uid without a name goes by its
-  // digits. So a name that is no account here is refused for whatever that uid would be.
+  // A cluster's uid without a name goes by its digits. So a name that is no account here is refused
+  // for whatever that uid would be.
   const find = (name: string) =>
     accounts.find((each) => each.name === name) ?? accounts.find(({ uid }) => uid === Number(name));
   // An account may have several names, and directory services ignore their case.

@@ -4,7 +4,6 @@ import { MemoryHistory } from '#actors/framework/tasks/history/memory-store.ts';
 import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
 import type { TaskRecord } from '#actors/ports/history-store.ts';
 import { FakeCluster } from '#cli/testing/fake-cluster.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { SearchReply, TaskRow } from '#protocol/tasks/task-search.ts';
 import { createJob } from '#runtime/storage/history/testing/jobs.ts';
@@ -90,15 +89,18 @@ test.each([{ name: 'job' }, { search: 'job' }])('a retry of %j leaves out old ta
 });
 
 test.each(['-a', '-u user1,user2,user3', '-s F', '-s R -T'])(
-  'sacct %s reads less than from a leader of release 1.3, and prints the same',
+  "sacct %s reads less than without the leader's filters, and prints the same",
   async (options) => {
     compact(Array.from({ length: 200 }, (_, at) => createJob(1 + at * 20)));
-    const run = async (isOldLeader: boolean) => {
+    const run = async (isUnfiltered: boolean) => {
       const cli = new FakeCluster();
       let count = 0;
       cli.replies['task.list'] = (request) => {
-        if (isOldLeader && request.untilMs) throw new MesozooError('UNKNOWN_FIELD', 'untilMs');
-        const page = cluster.ask('task.list', { ...request, limit: 20 });
+        const { owners, untilMs, ...unfiltered } = request;
+        const page = cluster.ask('task.list', {
+          ...(isUnfiltered ? unfiltered : request),
+          limit: 20,
+        });
         count += (page.tasks as unknown[]).length;
         return page;
       };

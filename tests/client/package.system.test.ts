@@ -188,9 +188,8 @@ it("mesozoo/testing serves Vitest's parallel workers, and cleans up after a kill
     );
 }, 400_000);
 
-it('the package has the Python module at both of its paths', () => {
+it('the package has the Python module', () => {
   const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
-  const paths = ['integrations/python/mesozoo/_executor/runner.py', 'examples/python/mesozoo.py'];
-  for (const path of paths)
-    expect(read(project, 'node_modules/mesozoo', path)).toBe(read(root, path));
+  const path = 'integrations/python/mesozoo/_executor/runner.py';
+  expect(read(project, 'node_modules/mesozoo', path)).toBe(read(root, path));
 });

@@ -63,11 +63,11 @@ async function getLocationArgs(name: string): Promise<string[]> {
 }
 
 const invite = async (...args: string[]): Promise<string> =>
-  JSON.parse(await operator('invite', '--json', ...args)).token;
+  JSON.parse(await operator('host', 'invite', '--json', ...args)).token;
 const joinAs = async (name: string, token: string) =>
   mesozoo('join', token, '--name', name, ...(await getLocationArgs(name)));
 const listHosts = async () =>
-  (JSON.parse(await operator('machines', '--json')) as HostReplies['list']).hosts;
+  (JSON.parse(await operator('host', 'ls', '--json')) as HostReplies['list']).hosts;
 const getPorts = (name: string) => getHostPorts({ portOffset: offsets.get(name)! });
 const connectToFirst = (login = {}) => connect({ port: 4222 + offsets.get('first')!, ...login });
 
@@ -264,7 +264,7 @@ test(
     }
     const isOld = findNatsServer()!.version.startsWith('2.9.');
     const warning = /nats-server 2\.9\.\d+ can lose messages.*--current/;
-    expect(warning.test(await operator('invite', '--json'))).toBe(isOld);
+    expect(warning.test(await operator('host', 'invite', '--json'))).toBe(isOld);
     expect(warning.test((await mesozoo('doctor', '--data', getData('d').path)).out)).toBe(isOld);
     const coords = async () => (await listHosts()).map((host) => host.coords);
     await expect.poll(coords).toEqual([[1], [], [4], [5]]);

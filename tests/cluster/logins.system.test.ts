@@ -126,7 +126,7 @@ async def main():
     async with mesozoo.connect() as cluster:
         print((await cluster.request("user.get", {}))["name"])
 asyncio.run(main())`;
-  const module = { PYTHONPATH: join(root, 'examples/python') };
+  const module = { PYTHONPATH: join(root, 'integrations/python') };
   expect((await run([python, '-Bc', program], { ...module, ...asUser })).stdout).toBe('c.i');
   const whoami = await run([process.execPath, entry, 'whoami', '--env', '--json'], asUser);
   const variables = JSON.parse(whoami.stdout);

@@ -38,7 +38,7 @@ const expectOutput = (commandLine: string, text: string) =>
   expect.poll(() => mesozoo(commandLine), pollOptions).toBe(text);
 const expectBothCopies = (tasks: number) =>
   expect
-    .poll(() => json('history'), pollOptions)
+    .poll(() => json('status history'), pollOptions)
     .toMatchObject({ tasksInTree: 0, copies: [{ tasks }, { tasks }] });
 
 it('the history survives the loss of the leader and its disk, and a crash of all processes', async () => {

@@ -104,7 +104,7 @@ describe.each(servers)(
 
     const operator = (args: string) => operatorHost.runOk(`mesozoo ${args}`);
     const listHosts = async () =>
-      (JSON.parse(await operator('machines --json')) as HostReplies['list']).hosts;
+      (JSON.parse(await operator('host ls --json')) as HostReplies['list']).hosts;
     const getState = async ({ name }: Host) =>
       (await listHosts()).find((each) => each.name === name)?.state;
     const getAddress = async ({ name }: Host) =>
@@ -198,7 +198,7 @@ describe.each(servers)(
     });
 
     test('the join command adds a host that runs tasks', async () => {
-      farJoinCommand = await operator('invite');
+      farJoinCommand = await operator('host invite');
       const joinStartMs = performance.now();
       await far.runOk(farJoinCommand);
       expect(await runHostnameOn(far)).toBe('far');
@@ -261,7 +261,7 @@ describe.each(servers)(
     test('a task survives an upgrade of its host and a network partition', async () => {
       const { taskId, finish } = await startBlockingTask(far, 'upgrade');
       writeFileSync(far.path('/usr/local/lib/mesozoo/.digest'), 'of a former version');
-      expect(await far.runOk(`${await operator('invite')} --install-only`)).toContain(
+      expect(await far.runOk(`${await operator('host invite')} --install-only`)).toContain(
         'previous version',
       );
       await stopLikeSystemd(far);
@@ -285,7 +285,7 @@ describe.each(servers)(
 
     test('three hosts run one coord each', async () => {
       for (const host of [second, third])
-        await host.runOk(await operator('invite --coord --master'));
+        await host.runOk(await operator('host invite --coord --master'));
       const coords = async () => (await listHosts()).map((host) => host.coords.length);
       await expect.poll(coords, pollOptions).toEqual([1, 0, 1, 1]);
       expect(await runHostnameOn(second)).toBe('second');

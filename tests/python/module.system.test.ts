@@ -96,9 +96,3 @@ it.each(['python-functions.md', 'publish-tasks-python.md'])(
     expect(output).toBe(examples.map(([, , printed]) => printed).join(''));
   },
 );
-
-it('the path that release 1.0 documented still imports the module', async () => {
-  const code = 'import mesozoo; print(mesozoo.Executor.__name__, mesozoo.__file__)';
-  const output = await python(['-c', code], { PYTHONPATH: '' }, join(root, 'examples/python'));
-  expect(output).toBe(`Executor ${source}/mesozoo/__init__.py\n`);
-});

@@ -3,8 +3,7 @@ import { type AttachedClientMessage, CHANNEL_WINDOW_BYTES } from '#protocol/agen
 import { pack } from '#protocol/core/codec.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { SENDER_HEADER, SENDER_ROLE } from '#protocol/tasks/notification-senders.ts';
-import { AgentWorld, launchMessage } from '../testing/world.ts';
+import { AgentWorld } from '../testing/world.ts';
 
 const heartbeat = {
   type: 'clientHeartbeat',
@@ -20,6 +19,7 @@ function running() {
   const exec = (more: object = {}) =>
     world.sendFromMaster({
       type: 'exec',
+      allowance: 'all',
       requestId: '1',
       attemptId: 'a.1' as AttemptId,
       argv: ['cat'],
@@ -89,8 +89,6 @@ it.each([
   ['share', 64],
   ['unreserved', 115],
   ['all', 128],
-  // A master of release 1.3 sends none.
-  [undefined, 128],
 ] as const)('a user with the allowance %s runs %i buffered commands', (allowance, expected) => {
   const { exec, answer, execs } = running();
   const buffered = { stdin: '', timeoutMs: 60_000 };
@@ -105,16 +103,4 @@ it("a streamed command gets SIGINT once for each of its client's interrupts", ()
   exec();
   for (const interrupts of [0, 1, 1, 0, 1, 2]) sendFromClient({ ...heartbeat, interrupts });
   expect(execs[0]!.signals).toEqual(['SIGINT', 'SIGINT']);
-});
-
-it('the sender of a notification runs no command, even if an older master asks for one', () => {
-  const { world, exec, answer, execs } = running();
-  const launch = launchMessage('b.1', { info: { command: { value: `${SENDER_HEADER}true` } } });
-  world.sendFromMaster({ ...launch, origin: { role: SENDER_ROLE } });
-  world.run(5);
-  exec({ attemptId: 'b.1', buffered: { stdin: '', timeoutMs: 500 } });
-  expect(answer().failure).toContain('sends a notification');
-  exec({ attemptId: 'b.1', requestId: '2' });
-  expect(answer()).toMatchObject({ requestId: '2', failure: expect.any(String) });
-  expect(execs).toEqual([]);
 });

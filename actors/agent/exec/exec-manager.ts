@@ -6,11 +6,9 @@
 import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { createSenderAccessError } from '#protocol/tasks/notification-senders.ts';
 import type { ExecHandlers, ExecProcess, ExecSpec } from '../../ports/exec.ts';
 import { countEntries, type Holder, SharedLimit } from '../../shared/auth/shared-limit.ts';
 import type { Attempt } from '../model/attempt.ts';
-import { isSenderTask } from '../model/task.ts';
 import { toSessionUser } from './exec-sessions.ts';
 import { StreamedExec, type StreamedExecDeps } from './streamed-exec.ts';
 
@@ -58,9 +56,6 @@ export class ExecManager {
       : streamedLimit.findRefusal(countByUser(this.streamed), holder);
     // An empty reply tells the master that the attempt has not started yet, or has ended.
     if (attempt === undefined) reply({});
-    // During an upgrade, a master of release 1.3 still passes such a request on.
-    else if (isSenderTask(attempt.task!))
-      reply({ failure: createSenderAccessError(attemptId).message });
     else if (tooMany !== undefined) reply({ failure: tooMany.message });
     else if (buffered === undefined) this.stream(attempt, message, reply);
     else this.runBuffered(attempt, message, buffered, reply);
@@ -151,10 +146,7 @@ export class ExecManager {
   }
 }
 
-/**
- * `user` is absent for `local`. `allowance` is absent if a master of release 1.3 has sent the
- * message, because that release does not divide the limits among users.
- */
-function getHolder({ user, allowance = 'all' }: ExecMessage): Holder {
+/** `user` is absent for `local`. */
+function getHolder({ user, allowance }: ExecMessage): Holder {
   return { name: user?.name ?? LOCAL_USER, allowance };
 }

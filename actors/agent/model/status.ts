@@ -28,6 +28,6 @@ export interface Stopping {
   readonly atAgeMs?: number;
   /** Set for the cause `failed`, and when an agent that shuts down requeues its tasks. */
   readonly verdict?: Verdict;
-  /** The attempt's `killCause` when the stop began. Release 1.3 ignores it in the journal. */
+  /** The attempt's `killCause` when the stop began. */
   readonly killCause?: 'requeue' | 'preemption';
 }

@@ -1,6 +1,6 @@
 /**
  * Decides when output and artifacts are deleted (decision 161). By age, the agent deletes only upon
- * a leader's reply that says what is in use. A leader of release 1.3 gives none, so all is kept.
+ * a leader's reply that says what is in use. Without one, all is kept.
  */
 
 import { pack } from '#protocol/core/codec.ts';

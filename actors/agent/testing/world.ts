@@ -55,7 +55,7 @@ export class AgentWorld {
   /** Whether the master replies to registrations, and acknowledges updates. */
   answers = true;
   acknowledges = true;
-  /** What the leader reports as in use. Undefined for a leader that does not answer, as in 1.3. */
+  /** What the leader reports as in use. Undefined for a leader that does not answer. */
   inUse: NumberRanges | undefined = [];
   /** The numbers of the tasks whose artifacts the agent has reported as evicted. */
   readonly evicted: number[] = [];

@@ -156,7 +156,7 @@ export class AgentRelay implements AttemptRelay {
     });
   };
 
-  /** Asks whether the volume's directory has any entry. An agent of release 1.3 does not reply. */
+  /** Asks whether the volume's directory has any entry. */
   probeVolume(
     agentId: AgentId,
     volumeId: string,

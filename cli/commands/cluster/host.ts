@@ -28,7 +28,7 @@ export function addHost(program: Command, deps: CommandDeps): void {
   defineInvite(host.command('invite'), deps);
 }
 
-export function defineInvite(command: Command, deps: CommandDeps): void {
+function defineInvite(command: Command, deps: CommandDeps): void {
   const invite = addClusterOptions(
     command.description('print the command that joins another host to the cluster'),
   )
@@ -102,7 +102,7 @@ async function changeTrust(context: Context, name: string, trustAccounts: boolea
   return printResult(context, { name, trustAccounts }, text);
 }
 
-export function defineList(command: Command, deps: CommandDeps): void {
+function defineList(command: Command, deps: CommandDeps): void {
   addClusterOptions(
     command.description("list the cluster's hosts and what runs on them"),
   ).addHelpText('after', '\nExamples:\n  mesozoo host ls\n  mesozoo host ls --json');

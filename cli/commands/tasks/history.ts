@@ -33,7 +33,7 @@ export function defineHistory(command: Command, deps: CommandDeps): void {
 }
 
 function formatHistory(view: HistoryView): string {
-  const { keptMs, retryMs = keptMs, bytesMax, tasksInTree, copies } = view;
+  const { keptMs, retryMs, bytesMax, tasksInTree, copies } = view;
   const rows = formatTable(
     [
       { title: 'MASTER', value: (copy) => copy.masterId },

@@ -97,10 +97,9 @@ describe('ps', () => {
       tasks: history.slice(from, from + 500),
       more: from + 500 < history.length,
     });
-    const createCluster = (list: (fromNumber: number, after?: string) => object) => {
+    const createCluster = (list: (fromNumber: number) => object) => {
       const cluster = new FakeCluster();
-      cluster.replies['task.list'] = ({ fromNumber = 1, after }) =>
-        list(fromNumber as number, after as string);
+      cluster.replies['task.list'] = ({ fromNumber = 1 }) => list(fromNumber as number);
       return cluster;
     };
 
@@ -139,16 +138,6 @@ describe('ps', () => {
       const { stdout, exitCode } = await cluster.run('ps', '--all');
       expect(stdout).toMatch(/^2000 /m);
       expect(exitCode).not.toBe(0);
-    });
-
-    test('continues when a leader of release 1.3 takes over', async () => {
-      const cluster = createCluster((from, after) => {
-        if (from > 1000)
-          throw new MesozooError('BAD_REQUEST', 'fromNumber: requires the order "newest"');
-        return readPage(after === undefined ? from - 1 : Number(after.slice(1)));
-      });
-      const { stdout } = await cluster.run('ps', '--all', '--json');
-      expect(stdout).toBe(`${JSON.stringify(history, undefined, 2)}\n`);
     });
   });
 

@@ -32,26 +32,15 @@ export async function findLocalAddress(workingDirectory: string): Promise<NatsAd
 
 /**
  * Returns the current context, or else the one that this host's join has added. Hosts that share a
- * home share its contexts, so that of a join applies only on its own host until it has a login.
+ * home share its contexts, so that of a join applies only on its own host.
  */
 export function findDefaultContext({ current, contexts }: Config): string | undefined {
-  const getData = (name: string) =>
-    /^(.*)\/tls\/authority\.pem$/.exec(contexts[name]?.tls?.ca ?? '')?.[1];
-  const readOwnHost = (name: string) => {
-    const data = getData(name);
-    if (data === undefined || findOtherHost(data) !== undefined) return undefined;
-    const host = readOwnFile<Enrollment>(data, 'host.json');
-    return host?.name === name ? host : undefined;
-  };
-  if (current !== undefined) {
-    // Release 1.2 made the context of a join the current one, and no upgrade changes that file.
-    const { nats, tls: _, ...login } = contexts[current] ?? {};
-    const hasLogin = Object.keys(login).length > 0 || String(nats).includes('@');
-    if (hasLogin || getData(current) === undefined || readOwnHost(current)) return current;
-  }
+  if (current !== undefined) return current;
   return Object.keys(contexts).find((name) => {
-    const address = readOwnHost(name)?.address;
-    return address !== undefined && !isLoopback(address);
+    const data = /^(.*)\/tls\/authority\.pem$/.exec(contexts[name]?.tls?.ca ?? '')?.[1];
+    if (data === undefined || findOtherHost(data) !== undefined) return false;
+    const host = readOwnFile<Enrollment>(data, 'host.json');
+    return host?.name === name && host.address !== undefined && !isLoopback(host.address);
   });
 }
 

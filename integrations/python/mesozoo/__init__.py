@@ -15,9 +15,6 @@ from ._executor.futures import CallFuture, Results
 from ._types.replies import ArrayCounts, End, Result, State, Task
 from ._types.requests import Array, Dependency, Filter, Output, Request, Retry, Settings
 
-# The name that releases before 1.4 had for a result without its report.
-Summary = Result
-
 __all__ = [
     "Array",
     "ArrayCounts",
@@ -38,7 +35,6 @@ __all__ = [
     "Retry",
     "Settings",
     "State",
-    "Summary",
     "Task",
     "connect",
 ]

@@ -26,7 +26,7 @@ export class ShutdownTrigger {
   constructor(config: ProcessConfig<'agent'>) {
     this.config = config;
     this.onlyCleansUp = config.recover === 'cleanup';
-    this.tasks = this.onlyCleansUp || config.tasksAtStop !== 'keep' ? 'requeue' : 'keep';
+    this.tasks = this.onlyCleansUp ? 'requeue' : config.tasksAtStop;
   }
 
   /**

@@ -7,13 +7,13 @@ import { compareByAge, type ProcessStat, readEnvironment, readProc } from './pro
 
 /** Begins the process title of an srun while it passes signals on. */
 export const SRUN_TITLE = 'srun: ';
-/** The title of cli/slurm/steps/launch-task.pl. A step that has run since release 1.1 has no number. */
-const LAUNCHER_TITLE = /^mesozoo-step(?: (\d+))?/;
+/** The title of cli/slurm/steps/launch-task.pl. */
+const LAUNCHER_TITLE = /^mesozoo-step (\d+)/;
 
 /** One task of a step. */
 export interface StepProcesses {
   readonly launcher: ProcessStat;
-  readonly step: number | undefined;
+  readonly step: number;
   /** The task, and then all that it has started. Never empty. */
   readonly members: readonly ProcessStat[];
   /** The task is a rank of `submit --mpi`, to which Slurm's rules do not apply. */
@@ -25,7 +25,7 @@ export function findStepTasks(all: readonly ProcessStat[]): StepProcesses[] {
     const title = LAUNCHER_TITLE.exec(readTitle(launcher));
     const members = title === null ? [] : listDescendants(all, launcher);
     if (members.length === 0) return [];
-    const step = title![1] === undefined ? undefined : Number(title![1]);
+    const step = Number(title![1]);
     const isRank = `\0${readEnvironment(members[0]!.pid)}`.includes(`\0${SRUN_VARIABLE}=`);
     return [{ launcher, step, members, isRank }];
   });

@@ -44,8 +44,8 @@ export class TemporaryDirectories {
   }
 
   /**
-   * Returns the directory of a running command. If that got its name in /tmp from release 1.3 or
-   * under another secret, only the long path is known, or none.
+   * Returns the directory of a running command. If that got its name in /tmp under another secret,
+   * only the long path is known, or none.
    */
   find(run: string): TemporaryDirectory | undefined {
     const directory = [this.getExternalPath(run), getTemporaryOfRun(run)].find(existsSync);

@@ -235,7 +235,7 @@ export class LocalTaskFiles implements TaskFiles {
     }
   }
 
-  /** Rejects if no leader answers. One of release 1.3 does not know the request. */
+  /** Rejects if no leader answers. */
   private async findNeededImages(all: readonly string[]): Promise<string[]> {
     const needed: string[] = [];
     for (let start = 0; start < all.length; start += limits.listPage) {

@@ -38,7 +38,7 @@ async function crash(host: Shell): Promise<void> {
 
 /** The program's own password changes while it follows the progress. */
 async function rotateFromPython(host: Shell): Promise<void> {
-  const module = join(import.meta.dirname, '../../../examples/python');
+  const module = join(import.meta.dirname, '../../../integrations/python');
   const bin = await ensurePythonModule();
   const program = `import asyncio, mesozoo
 async def main():

@@ -150,7 +150,9 @@ test('four hosts serve with two versions, and resume after kill -9 of the comman
   ] as const;
   const [first, second, third, worker] = hosts;
   const invite = async (options: string) =>
-    JSON.parse(await first.run(`mesozoo invite --json --address 127.0.0.1 ${options} 2>/dev/null`));
+    JSON.parse(
+      await first.run(`mesozoo host invite --json --address 127.0.0.1 ${options} 2>/dev/null`),
+    );
   await buildNext(first);
   await first.run(`${UP} --coords 1 --masters 1; cp next.tgz ${second.directory}`);
   // All hosts share the loopback interface, so each proxy needs its own address.

@@ -28,7 +28,7 @@ if (isLong)
   test('an adapter logs in over TLS with the variables of "mesozoo whoami --env"', async () => {
     const [head, worker] = [await openShell(), await openShell()];
     await head.run('mesozoo up --detach --no-example --no-link --coords 1 --agents 1 --masters 1');
-    const invitation = await head.run('mesozoo invite --json --address 127.0.0.1 2>/dev/null');
+    const invitation = await head.run('mesozoo host invite --json --address 127.0.0.1 2>/dev/null');
     await worker.run(`mesozoo join ${JSON.parse(invitation).token} --name worker --no-link`);
     const variables = await head.run('mesozoo whoami --env 2>/dev/null');
     expect(variables).toMatch(/tls:.*MESOZOO_CA/s);

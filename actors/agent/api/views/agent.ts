@@ -39,8 +39,6 @@ export function flagsView({ options }: AgentContext): Record<string, string> {
     sandbox_directory: '/mnt/mesos/sandbox',
     switch_user: String(options.account?.uid === 0),
     work_dir: options.dataDirectory ?? '',
-    // An agent has no session, but clients of earlier releases may read the flag.
-    zk_session_timeout: '6secs',
   };
 }
 

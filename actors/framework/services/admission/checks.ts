@@ -107,8 +107,7 @@ export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
     settings,
     pins: deps.store.config.pin({ settings, request: task }),
     restartedBy: current?.restartedBy,
-    // A service that ran an image before release 1.3 may be running on Podman, and may stay there.
-    ...(spec.image && (!current?.request.image || current.avoidsPodman) && { avoidsPodman: true }),
+    ...(spec.image && { avoidsPodman: true }),
     ...(spec.image && !spec.healthCheck && !spec.readinessCheck && { writesNoCheck: true }),
   };
   const containerUser = chooseContainerUser(deps, written, owner, service);
@@ -207,7 +206,7 @@ export function checkCount(definition: Definition, count: InstanceCount): void {
  * service.
  */
 function checkEngine(deps: Deps, definition: Definition, owner: string): void {
-  if (!definition.avoidsPodman || deps.store.services.has(definition.settings.name)) return;
+  if (!definition.request.image || deps.store.services.has(definition.settings.name)) return;
   const task = { owner, definition };
   const found = findRejection(deps, task, BINDING_RULES);
   if (found?.rule !== 'podman' || !deps.serviceHost.areAllAgentsOpen()) return;

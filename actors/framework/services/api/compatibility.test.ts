@@ -1,4 +1,4 @@
-/** What an upgrade leaves in place: a running proxy, and the stored versions of services. */
+/** What an upgrade leaves in place: the stored versions of services. */
 import { beforeEach, expect, test } from 'vitest';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
@@ -6,19 +6,6 @@ import { ServiceCluster } from '../testing/service-cluster.ts';
 let world: ServiceCluster;
 beforeEach(() => {
   world = new ServiceCluster();
-});
-
-test('a service with a listen port names the hosts whose proxy is that of an older release', () => {
-  const agent = world.agents[1]!;
-  const current = agent.proxyReport;
-  agent.proxyReport = { ...current, proxyId: undefined };
-  world.deploy({ listen: undefined });
-  expect(world.status.warnings).toEqual([]);
-  world.deploy();
-  expect(world.status.warnings).toEqual([expect.stringMatching(/a2.* release 1.1.*proxy.pid/)]);
-  agent.proxyReport = current;
-  world.deploy({ count: 2 });
-  expect(world.status.warnings).toEqual([]);
 });
 
 test('a version whose tag was never resolved runs until its file is applied again', () => {

@@ -2,10 +2,8 @@
 
 import type { ServiceCatalog } from '#actors/client/system/service-host.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
-import { describeOutdatedProxy, formatConnectionWait } from '#protocol/services/catalog.ts';
-import { listProxiedPorts } from '#protocol/services/ports.ts';
+import { formatConnectionWait } from '#protocol/services/catalog.ts';
 import {
-  getTargetVersion,
   getVersion,
   type Instance,
   isReady,
@@ -18,7 +16,6 @@ import type { Deps } from '../store/deps.ts';
 
 /** An instance that no client holds up has ended this long after its delay. */
 const LINGERING_AFTER_MS = 1000;
-const HOSTS_SHOWN_MAX = 3;
 
 /** The delay lets clients that bypass the proxy turn to another instance. */
 export function getShutdownDelayMs(service: Service, instance: Instance): number {
@@ -69,17 +66,4 @@ export function explainDrain(
     awaitedConnections: count,
     message: `it ${formatConnectionWait(count, timeoutSeconds)}`,
   };
-}
-
-/** A proxy outlives upgrades, and only an operator can tell when its connections may break. */
-export function listProxyWarnings(catalog: ServiceCatalog, service: Service): string[] {
-  if (listProxiedPorts(getTargetVersion(service).settings).length === 0) return [];
-  const byRelease = Map.groupBy(catalog.listReports(), describeOutdatedProxy);
-  return [...byRelease].flatMap(([release, reports]) => {
-    if (release === undefined) return [];
-    const hosts = [...new Set(reports.map(({ hostname }) => hostname))].sort();
-    const more =
-      hosts.length > HOSTS_SHOWN_MAX ? ` and ${hosts.length - HOSTS_SHOWN_MAX} more` : '';
-    return `the proxy on ${hosts.slice(0, HOSTS_SHOWN_MAX).join(', ')}${more} is still that of ${release}: when its connections may break, run "kill $(cat proxy/proxy.pid)" in the data directory of each upgraded host`;
-  });
 }

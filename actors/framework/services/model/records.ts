@@ -43,7 +43,7 @@ export interface Definition extends TaskTemplate {
   readonly isUnresolved?: true;
   /** Absent in a version from before release 1.2, whose image runs like a batch task's. */
   readonly containerUser?: ContainerUser;
-  /** Absent in every version of a service that ran an image before release 1.3, maybe on Podman. */
+  /** Written for release 1.4, which keeps an image off Podman only if its version has this. */
   readonly avoidsPodman?: true;
   /** `request.readinessCheck` is only a default, which the image's `HEALTHCHECK` replaces. */
   readonly writesNoCheck?: true;

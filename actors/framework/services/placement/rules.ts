@@ -86,7 +86,7 @@ function* listConstraints(
 ): Generator<[Rule, Constraint]> {
   const { request, settings } = definition;
   for (const constraint of request.constraints) yield ['written', constraint];
-  if (definition.avoidsPodman) {
+  if (request.image) {
     const because = `it runs images only as tasks, since ${PODMAN_GAPS}`;
     yield ['podman', { attribute: ENGINE_SERVICES_ATTRIBUTE, not: 'no', because }];
   }

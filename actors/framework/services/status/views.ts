@@ -19,7 +19,7 @@ import { getImageReference } from '#protocol/services/spec/images.ts';
 import { joinsNetworks } from '#protocol/services/spec/networks.ts';
 import type { ServiceRegistry } from '../discovery/registry.ts';
 import { listPortWarnings } from '../discovery/stable-ports.ts';
-import { countAwaitedConnections, explainDrain, listProxyWarnings } from '../instances/draining.ts';
+import { countAwaitedConnections, explainDrain } from '../instances/draining.ts';
 import {
   countUpdated,
   type Deployment,
@@ -122,7 +122,6 @@ export function toStatus(
     ...listWarnings(deps, service, isInspected),
     ...listPlacementWarnings(deps, service),
     ...(volumes ?? []).flatMap(warnIfFilling).map(formatProblem),
-    ...listProxyWarnings(deps.serviceHost.catalog, service),
   ];
   return {
     ...toSummary(deps, service),

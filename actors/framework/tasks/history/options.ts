@@ -24,7 +24,7 @@ export const defaultHistoryLimits: HistoryLimits = {
   bytesMax: 1024 ** 3,
 };
 
-/** A `timeMs` that is given alone applies to keys and retries too, as it did before release 1.4. */
+/** A `timeMs` that is given alone applies to keys and retries too. */
 export function resolveHistoryLimits(given: Partial<HistoryLimits> = {}): HistoryLimits {
   const { timeMs = defaultHistoryLimits.timeMs, bytesMax = defaultHistoryLimits.bytesMax } = given;
   const fullMs = given.fullMs ?? given.timeMs ?? defaultHistoryLimits.fullMs;

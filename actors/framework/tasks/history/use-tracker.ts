@@ -55,7 +55,7 @@ interface Workflow {
 export class UseTracker {
   /**
    * What a new leader could not derive from the tasks in the tree: the periods, the workflows of
-   * which a part is archived, and the evictions. Release 1.3 does not read these znodes.
+   * which a part is archived, and the evictions.
    */
   readonly records = new RecordStore(treePaths.uses);
   private readonly taskStore: TaskStore;

@@ -25,7 +25,7 @@ export class WatermarkExchange {
     let oldDigest = 0;
     for (const { epoch, upTo, untilMs } of watermarks)
       if (untilMs < nowMs) oldDigest ^= crc32(`${epoch}/${upTo}`);
-    // Release 1.3 sends no digest, and does not fetch old epochs.
+    // A status that is addressed to one peer has no digest.
     if (peers.some((peer) => (peer.oldDigest ?? oldDigest) !== oldDigest))
       return { oldDigest, watermarks };
     return { oldDigest, watermarks: watermarks.filter(({ untilMs }) => untilMs >= nowMs) };

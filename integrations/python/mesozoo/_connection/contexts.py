@@ -77,26 +77,16 @@ def _find_problem(value: Any, expected: Any, key: str) -> str | None:
 def _find_default_context(current: str | None, contexts: Mapping[str, Any]) -> str | None:
     """Returns the current context, or else the one that this host's join has added.
 
-    Hosts that share a home share its contexts, so that of a join applies only on its own host,
-    until it has a login.
+    Hosts that share a home share its contexts, so that of a join applies only on its own host.
     """
-
-    def find_data(name: str) -> Path | None:
-        ca = contexts.get(name, {}).get("tls", {}).get("ca", "")
-        return Path(ca).parents[1] if ca.endswith("/tls/authority.pem") else None
-
-    def read_own_host(name: str) -> dict[str, Any]:
-        data = find_data(name)
-        host = read_own_file(data / "host.json") if data and not _is_other_hosts(data) else {}
-        return host if host.get("name") == name else {}
-
     if current is not None:
-        entry = contexts.get(current, {})
-        has_login = entry.keys() - {"nats", "tls"} or "@" in str(entry.get("nats"))
-        if has_login or find_data(current) is None or read_own_host(current):
-            return current
-    for name in contexts:
-        address = read_own_host(name).get("address")
+        return current
+    for name, entry in contexts.items():
+        ca = entry.get("tls", {}).get("ca", "")
+        if not ca.endswith("/tls/authority.pem") or _is_other_hosts(data := Path(ca).parents[1]):
+            continue
+        host = read_own_file(data / "host.json")
+        address = host.get("address") if host.get("name") == name else None
         if address and not re.fullmatch(r"127\.[\d.]+|::1|localhost", address):
             return name
     return None

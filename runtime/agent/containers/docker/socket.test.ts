@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { chooseEngineSocket, inheritsEngine } from './socket.ts';
+import { chooseEngineSocket } from './socket.ts';
 
 let data: string;
 
@@ -33,17 +33,10 @@ test('the option precedes the variables, and those the current context', () => {
   expect(choose()).toBe('/a');
 });
 
-test('no context takes an agent away from its containers, also those of release 1.2', () => {
+test('no context takes an agent away from its containers', () => {
   write('sandboxes/task.1/container/started', {});
   expect(choose()).toBe('/var/run/docker.sock');
   expect(choose({ DOCKER_HOST: 'unix:///host' })).toBe('/host');
   expect(choose({}, 'off')).toBe('off');
   expect(choose()).toBe('/host');
-});
-
-test('only the engine that release 1.3 has recorded is inherited', () => {
-  write('sandboxes/task.1/container/started', {});
-  expect(inheritsEngine(data, '/a')).toBe(false);
-  writeFileSync(join(data, 'engine-socket-v1-2'), '/a');
-  expect([inheritsEngine(data, '/a'), inheritsEngine(data, '/b')]).toEqual([true, false]);
 });

@@ -33,14 +33,6 @@ export function chooseEngineSocket(
   return socket;
 }
 
-/**
- * Whether the agent ran containers at `socket` before release 1.3, which refused no engine. Its
- * services may have nowhere else to restart. Release 1.3 has recorded that at its first start.
- */
-export function inheritsEngine(data: string, socket: string): boolean {
-  return tryReadText(join(data, 'engine-socket-v1-2')) === socket;
-}
-
 function hasRunContainers(data: string): boolean {
   return globSync(TRACES_OF_CONTAINERS, { cwd: data }).length > 0;
 }

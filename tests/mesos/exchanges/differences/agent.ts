@@ -7,7 +7,7 @@ export const agentDifferences: readonly IntentionalDifference[] = [
       "An agent's `flags` list only the Mesos flags that apply to it, with its own values.",
     reason: 'The agent has different options, and a flag without effect would be misleading.',
     pattern:
-      /\/slave\(\d\)\/(state|flags) body\.flags\.((?!(hostname|port|work_dir|resources):)\w+: missing|(work_dir|zk_session_timeout): Mesos )/,
+      /\/slave\(\d\)\/(state|flags) body\.flags\.((?!(hostname|port|work_dir|resources):)\w+: missing|work_dir: Mesos )/,
   },
   {
     behaviour:
