@@ -5,9 +5,8 @@ import { settingRows } from '../supervisor/config/settings-table.ts';
 export const settingsPageUrl = new URL('../docs/reference/operations/settings.md', import.meta.url);
 
 export function formatSettingsPage(): string {
-  const rows = settingRows
-    .filter(({ isHidden }) => !isHidden)
-    .map(({ key, argument, section, help, childVariable, fallbackVariable }) => {
+  const rows = settingRows.map(
+    ({ key, argument, section, help, childVariable, fallbackVariable }) => {
       const variable = childVariable ?? fallbackVariable;
       const cells = [
         `\`--${toOptionName(key)} <${argument}>\``,
@@ -16,7 +15,8 @@ export function formatSettingsPage(): string {
         help,
       ];
       return `| ${cells.join(' | ')} |`;
-    });
+    },
+  );
   return `# Settings of a host
 
 Generated from \`supervisor/config/settings-table.ts\` by \`npm run generate -- docs\`.

@@ -32,7 +32,7 @@ let logins: LoginManager;
 let reports: string[];
 
 /** Starts a cluster that consists only of nats-server. */
-async function start(natsPort: number, anonymous: 'auto' | 'on' = 'auto'): Promise<void> {
+async function start(natsPort: number, anonymous: 'off' | 'on' = 'off'): Promise<void> {
   const secrets = data.loadSecrets();
   cluster = new Cluster(
     {
@@ -212,7 +212,7 @@ test('NATS and HTTP follow the option of each start, whatever the previous one h
   await expect.poll(http!.getAnonymous!).toBe('loopback');
 
   await stop();
-  await start(cluster.natsPort, 'auto');
+  await start(cluster.natsPort, 'off');
   expect(await canConnect()).toBe(false);
   await expect.poll(http!.getAnonymous!).toBe('none');
   const starter = await connectCluster({ url: cluster.natsUrl, cluster: 'mz' });

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { closeInheritedDescriptors } from '#runtime/basics/inherited-descriptors.ts';
 import { EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
@@ -94,10 +94,8 @@ export function addUp(program: Command): void {
 }
 
 function addSettings(command: Command, section: Setting['section']): Command {
-  for (const row of settingRows.filter((each) => each.section === section)) {
-    const option = new Option(`--${toOptionName(row.key)} <${row.argument}>`, row.help);
-    command.addOption(option.hideHelp(row.isHidden === true));
-  }
+  for (const row of settingRows.filter((each) => each.section === section))
+    command.option(`--${toOptionName(row.key)} <${row.argument}>`, row.help);
   return command;
 }
 

@@ -352,8 +352,6 @@ const schemas = {
         .string()
         .regex(/^(\/.+|off)$/, 'the path of a socket, or off')
         .optional(),
-      /** Has no effect. Options are stable, and units and scripts from release 1.2 may still pass it. */
-      containerMounts: z.string().optional(),
       /**
        * `auto` enforces the limits that the host supports, `required` refuses to start unless it
        * supports all, and `none` enforces none.

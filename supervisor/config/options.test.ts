@@ -10,7 +10,7 @@ describe('the options of up', () => {
   it('have defaults', () => {
     expect(parseUpOptions({})).toEqual({
       example: true,
-      anonymous: 'auto',
+      anonymous: 'off',
       masters: 2,
       agents: 1,
       portOffset: 0,

@@ -18,7 +18,6 @@ const cases: Record<SettingKey, Case> = {
   address: ['10.0.0.7', '10.0.0.7', 'two words'],
   isolation: ['none', 'none', 'some', 'MESOZOO_ISOLATION'],
   dockerSocket: ['docker.sock', resolve('docker.sock'), '', 'MESOZOO_DOCKER_SOCKET'],
-  containerMounts: ['data', 'data', ''],
   resources: ['licence:3', 'licence:3', 'licence', 'MESOZOO_RESOURCES'],
   attributes: ['rack:a', 'rack:a', 'rack', 'MESOZOO_ATTRIBUTES'],
   healthCheck: ['check', resolve('check'), '', 'MESOZOO_HEALTH_CHECK'],
@@ -55,7 +54,7 @@ describe.each(settingRows)('the setting $key', ({ key }) => {
 test('a setting without `since` is one that release 1.3 had', () => {
   const known = settingRows.filter(({ since }) => since === undefined).map(({ key }) => key);
   expect(known.sort().join(' ')).toBe(
-    'address agentRemoveSeconds agents anonymous attributes containerMounts credentials dnsPort dockerSocket healthCheck isolation logLevel masters nats portOffset proxyHost resources warningSecondsMax zooCfg',
+    'address agentRemoveSeconds agents anonymous attributes credentials dnsPort dockerSocket healthCheck isolation logLevel masters nats portOffset proxyHost resources warningSecondsMax zooCfg',
   );
 });
 

@@ -27,8 +27,6 @@ export interface Setting {
   readonly isPath?: true;
   /** The value is not repeated in an error, because a wrong one may contain a password. */
   readonly mayHaveSecret?: true;
-  /** Omitted from the help and the reference. */
-  readonly isHidden?: true;
   /**
    * Coords, masters and agents get the value in this variable (runtime/process/config.ts). Without
    * the setting they inherit the variable from the supervisor's environment, if that has it.
@@ -89,14 +87,6 @@ export const settingsTable = {
     schema: z.string().min(1).optional(),
     isPath: true,
     childVariable: 'MESOZOO_DOCKER_SOCKET',
-  },
-  // Options are stable, and settings and units from release 1.2 may still have this one.
-  containerMounts: {
-    section: 'host',
-    argument: 'directories',
-    help: 'has no effect',
-    schema: z.string().min(1).optional(),
-    isHidden: true,
   },
   resources: {
     section: 'host',
@@ -208,8 +198,8 @@ export const settingsTable = {
   anonymous: {
     section: 'clients',
     argument: 'mode',
-    help: 'on gives clients without credentials, and so every account of this host, full access; auto means off (default: MESOZOO_ANONYMOUS, or off)',
-    schema: z.enum(['auto', 'on', 'off']).default('auto'),
+    help: 'on gives clients without credentials, and so every account of this host, full access (default: MESOZOO_ANONYMOUS, or off)',
+    schema: z.enum(['on', 'off']).default('off'),
     fallbackVariable: 'MESOZOO_ANONYMOUS',
   },
 } as const satisfies Record<string, Setting>;

@@ -37,6 +37,12 @@ test('the settings in the second file of release 1.4 apply, and move at the next
   expect(readSettingsFile(data)).toEqual({ masters: 1, znodeDataMib: 64 });
 });
 
+test('the old spellings that release 1.4 has saved are converted', () => {
+  data.write(SETTINGS_FILE, { agents: 2, anonymous: 'auto', 'container-mounts': '/srv' });
+  expect(readSettingsFile(data)).toEqual({ agents: 2, anonymous: 'off' });
+  expect(() => changeSettings({}, { anonymous: 'auto' })).toThrow('--anonymous');
+});
+
 test('a file written by hand may have relative paths, and admits a restore', () => {
   data.write(SETTINGS_FILE, { 'zoo-cfg': 'zoo.cfg', 'port-offset': '100' });
   expect(readSettingsFile(data)).toEqual({ zooCfg: data.resolve('zoo.cfg'), portOffset: 100 });

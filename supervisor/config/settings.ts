@@ -4,6 +4,7 @@ import { existsSync, rmSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { z } from 'zod';
+import { upgradeSettings } from '#formats/settings.ts';
 import { isOlderMinorRelease, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
@@ -34,7 +35,9 @@ export function readSettingsFile(data: DataDirectory): Settings | undefined {
       data.read(NEWER_SETTINGS_FILE) ?? {},
       data.read(SETTINGS_FILE),
     ];
-    const entries = files.flatMap((file) => Object.entries(settingsFile.parse(file)));
+    const entries = files.flatMap((file) =>
+      Object.entries(upgradeSettings(settingsFile.parse(file))),
+    );
     const options = entries.map(([name, value]) => [toSettingKey(name), value]);
     return pickSettings(Object.fromEntries(options), data.path);
   } catch (error) {

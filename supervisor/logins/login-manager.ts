@@ -54,8 +54,8 @@ export interface LoginManagerDeps {
   /** The cluster must run its own nats-server. */
   readonly cluster: Pick<Cluster, 'natsPort' | 'httpPorts' | 'natsConfiguration' | 'configureNats'>;
   readonly secrets: Secrets;
-  /** `auto` means `off`. With `on`, anonymous access still ends when another host joins. */
-  readonly anonymous: 'auto' | 'on' | 'off';
+  /** With `on`, anonymous access still ends when another host joins. */
+  readonly anonymous: 'on' | 'off';
   readonly reporter: Pick<Reporter, 'warn'>;
 }
 

@@ -3,6 +3,7 @@
  * what a multi-host cluster has fixed. Nothing here writes, so a refused start changes nothing.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { upgradeSettings } from '#formats/settings.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import {
@@ -67,7 +68,10 @@ function chooseSettings(data: DataDirectory, invocation: Invocation): ChosenSett
   if (handover !== undefined) {
     // The file may have been edited for the next start, so a handover has the settings of the running
     // children. Release 1.4 hands over none that it or a later one has added: the file supplies them.
-    const settings = { ...handover.settings, ...splitSettings(readSettings(data), '1.4').newer };
+    const settings = {
+      ...upgradeSettings(handover.settings),
+      ...splitSettings(readSettings(data), '1.4').newer,
+    };
     return { saved: settings, settings, hasChanges: false };
   }
   const saved = readSettings(data);

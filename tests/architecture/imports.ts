@@ -28,6 +28,7 @@ const STORE_OPENERS: Readonly<Record<string, readonly string[]>> = {
   'formats/grants.ts': ['actors/shared/auth/grants.ts'],
   'formats/tasks.ts': ['actors/master/leadership/migration.ts'],
   'formats/services.ts': ['actors/framework/services/store/service-store.ts'],
+  'formats/settings.ts': ['supervisor/config/settings.ts', 'supervisor/start/plan.ts'],
 };
 
 const importRules: readonly {

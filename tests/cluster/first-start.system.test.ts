@@ -100,7 +100,7 @@ test('with anonymous access, a client needs no login, and may use one', async ()
 test('without it, the start prints logins, and only a terminal sees the password', async () => {
   const host = await createHost();
   const { directory, offset, run, up } = host;
-  const onTerminal = await run(`NO_COLOR=1 script -qec '${up} --anonymous auto' /dev/null`);
+  const onTerminal = await run(`NO_COLOR=1 script -qec '${up} --anonymous off' /dev/null`);
   expect(onTerminal).toContain('credentials are required');
   expect(onTerminal).toContain('the harvest is in');
   expect(onTerminal).not.toContain('✗');
