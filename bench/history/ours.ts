@@ -10,14 +10,12 @@ import { DAY_MS, type PastJob } from './jobs.ts';
 import { fillHistory } from './records.ts';
 
 const NO_SIZE_LIMIT = 'MESOZOO_HISTORY_MIB=100000';
-/** With its defaults, the previous release would delete nearly all jobs. */
-const KEEP_ALL = ['MESOZOO_HISTORY_DAYS=1100', NO_SIZE_LIMIT];
 
 export interface OurContender extends Contender {
   readonly cluster: MeasuredCluster;
 }
 
-/** `upgradeTo` is an installed package. Resolves when that has converted the history. */
+/** `upgradeTo` is an installed package. Resolves when the old jobs are compacted. */
 export async function startOurs(
   jobs: readonly PastJob[],
   { upgradeTo, omitsOldPayloads = false }: { upgradeTo?: string; omitsOldPayloads?: boolean } = {},
@@ -51,15 +49,13 @@ export async function startOurs(
     fillHistory(first!, jobs, omitsOldPayloads);
     for (const file of globSync(`${second}*`)) rmSync(file);
     copyFileSync(first!, second!);
-    if (upgradeTo !== undefined) {
-      installation = upgradeTo;
-      await up(NO_SIZE_LIMIT);
-      await run('mesozoo', 'upgrade', 'finalize', ...data);
-      await waitForConversion(cluster, jobs);
-      await down();
-    }
+    installation = upgradeTo ?? installation;
+    await up(NO_SIZE_LIMIT);
+    if (upgradeTo !== undefined) await run('mesozoo', 'upgrade', 'finalize', ...data);
+    await waitForConversion(cluster, jobs);
+    await down();
     const bytes = sumFileBytes(findFiles('master-1/history.sqlite*'));
-    await up(...(upgradeTo === undefined ? KEEP_ALL : []));
+    await up();
     const listServerPids = () => cluster.listPids(/./);
     return { cluster, bytes, run, listServerPids, stop: cluster.stop };
   } catch (error) {

@@ -9,11 +9,6 @@ import { type DrillCluster, SERVERS } from '../drill/cluster.ts';
 import { waitFor } from '../drill/timeline.ts';
 import { DATA, type LabHost } from '../host.ts';
 
-/**
- * With its default, the previous release would delete nearly all jobs. It ignores the second
- * variable, which the changelog asks of a cluster that has the first.
- */
-export const WITH_LONG_HISTORY = 'MESOZOO_HISTORY_DAYS=1100 MESOZOO_HISTORY_RETRY_DAYS=7';
 const JOBS = 100_000;
 const PATIENT = { timeoutMs: 900_000, intervalMs: 5000 };
 

@@ -13,12 +13,12 @@ import { Jobs, type Submission } from '../drill/jobs.ts';
 import { Timeline, waitFor } from '../drill/timeline.ts';
 import { DATA } from '../host.ts';
 import { Lab } from '../lab.ts';
-import { LargeHistory, WITH_LONG_HISTORY } from './history.ts';
+import { LargeHistory } from './history.ts';
 import { Shop } from './shop.ts';
 
 const TIMEOUT_MS = 3_600_000;
 /** The cpus leave room for short jobs beside the long ones and the services. The unit keeps all. */
-const VARIABLES = `MESOZOO_CPUS=5 ${WITH_LONG_HISTORY}`;
+const VARIABLES = 'MESOZOO_CPUS=5';
 const LINK_SLURM = 'command -v sbatch || ln -s "$(mesozoo slurm path)"/* /usr/local/bin';
 /** They run from before the first upgrade. A chain submits a successor at its end. */
 const LONG_JOBS: Submission[] = [
@@ -120,12 +120,11 @@ async function upgradeRollBackAndUpgrade(): Promise<void> {
   await useCluster('upgraded-again', releaseVersion);
 }
 
-/** Includes the guide's "Afterwards", and the conversion of the history. */
+/** Includes the guide's "Afterwards". */
 async function finalize(): Promise<void> {
   const instances = await listInstances();
   expect(await run('head', 'mesozoo upgrade finalize')).toContain(`version is ${releaseVersion}`);
   for (const name of HOSTS) await installCommand(name);
-  await history.waitUntilCompacted();
   await history.check();
   await run('head', 'mesozoo status history');
   await shop.apply();
@@ -153,6 +152,7 @@ async function installPreviousRelease(): Promise<void> {
   }
   for (const name of SERVERS) await run(name, LINK_SLURM);
   await history.check();
+  await history.waitUntilCompacted();
   await cluster.waitUntilHealthy();
 }
 
