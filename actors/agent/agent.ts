@@ -15,6 +15,7 @@ import { pack } from '#protocol/core/codec.ts';
 import type { AttemptId, MasterId } from '#protocol/core/ids.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import type { Actor, Logger } from '../ports/actor.ts';
+import { RecordCipher } from '../shared/auth/record-cipher.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import type { MetricFamily } from '../shared/prometheus.ts';
 import { startHttpServer } from './api/server.ts';
@@ -94,9 +95,12 @@ export class AgentActor implements Actor {
     this.identity = known ?? newIdentity(random, options);
     const { agentId } = this.identity;
     this.log = ports.log.child({ agentId });
+    const seal = new Seal(options.digest);
     this.journal = new Journal(storage, this.log, {
       compactBytes: this.timing.journalCompactBytes,
+      cipher: new RecordCipher(seal),
     });
+    if (known?.clusterVersion !== undefined) this.journal.setClusterVersion(known.clusterVersion);
     // A new agent ignores the journal of a previous id; `start` kills those processes as orphans.
     this.replayed = known && this.journal.recover();
 
@@ -108,7 +112,6 @@ export class AgentActor implements Actor {
       send: (updates) => this.registration.sendUpdates(updates),
       onAcknowledged: (attemptId) => this.attempts.onAcknowledged(attemptId),
     });
-    const seal = new Seal(options.digest);
     const executors: Executors = {
       process: processExecutor(processes, options, seal, options.account?.name, (spec, id) =>
         withAttemptVariables(
@@ -200,6 +203,7 @@ export class AgentActor implements Actor {
         this.updates.restartRetries(!complete);
       },
       stateChanged: () => this.presence.changed(),
+      onClusterVersion: (version) => this.journal.setClusterVersion(version),
       onPing: (nextInMs) => this.presence.expectPing(nextInMs),
       settleAttempts: () => this.shutdown?.begin(),
       listEndingInstances: () => this.shutdown?.stopper?.listForMaster(),

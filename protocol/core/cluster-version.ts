@@ -24,7 +24,9 @@ interface Gate {
  * finalized, as rows like `name: { since: '1.5', name: 'a named secret' }`. A row is deleted when
  * no peer of that release is supported any more.
  */
-const features = {} as const satisfies Record<string, Gate>;
+const features = {
+  encryptedVariables: { since: '1.5', name: 'the encryption of variables' },
+} as const satisfies Record<string, Gate>;
 export type Feature = keyof typeof features;
 
 export function isFeatureEnabled(feature: Feature, clusterVersion: string): boolean {

@@ -6,6 +6,7 @@
 import type { ExecutorInfo } from '../frameworks/executor-api.ts';
 import type { ContainerVolume } from '../tasks/spec/container-info.ts';
 import type { TaskInfo } from '../tasks/spec/task-info.ts';
+import { maskUrisOf } from '../tasks/spec/uris.ts';
 
 type StoredTaskInfo = Omit<TaskInfo, 'agent_id' | 'command'> & {
   readonly command?: { readonly user?: string };
@@ -52,7 +53,7 @@ export function redactExecutorSettings(info: ExecutorInfo) {
 }
 
 function redactCommand(command: object | undefined) {
-  return command && { ...command, environment: undefined };
+  return command && { ...maskUrisOf(command), environment: undefined };
 }
 
 /**

@@ -127,7 +127,7 @@ export const submitRequest = z
       .record(variableName, inherited)
       .optional()
       .describe(
-        'Environment variables that are stored encrypted, shown by name only, and not compared by an idempotency key; `env` takes precedence',
+        'Environment variables that are shown by name only, and not compared by an idempotency key; `env` takes precedence',
       ),
     secrets: z
       .record(variableName, inherited)

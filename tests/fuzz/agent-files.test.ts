@@ -1,4 +1,5 @@
 /** What an agent reads: its checkpoint, the records of wrappers and of the kernel, and archives. */
+
 import { execFileSync } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,6 +9,7 @@ import { newIdentity, readIdentity } from '#actors/agent/checkpoint/identity.ts'
 import { Journal } from '#actors/agent/checkpoint/journal.ts';
 import { encodeRecord, toRecords } from '#actors/agent/checkpoint/records.ts';
 import { launchMessage } from '#actors/agent/testing/world.ts';
+import { createCipher } from '#actors/testing/cipher.ts';
 import { FakeStorage } from '#actors/testing/fake-storage.ts';
 import { silentLog } from '#actors/testing/silent-log.ts';
 import { countCompleteUtf8Bytes, pack, toJsonData } from '#protocol/core/codec.ts';
@@ -44,7 +46,10 @@ function store(name: string, ...pieces: Uint8Array[]): FakeStorage {
 }
 
 function recoverJournal(...pieces: Uint8Array[]): void {
-  const journal = new Journal(store('attempts.journal', ...pieces), silentLog, { compactBytes: 1 });
+  const journal = new Journal(store('attempts.journal', ...pieces), silentLog, {
+    compactBytes: 1,
+    cipher: createCipher(),
+  });
   journal.compact([...journal.recover().attempts.values()].flatMap(toRecords));
 }
 

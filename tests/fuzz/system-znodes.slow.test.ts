@@ -1,4 +1,5 @@
 /** A master recovers from a tree in which one znode is damaged, schedules, and answers queries. */
+
 import { expect, expectTypeOf, test } from 'vitest';
 import { z } from 'zod';
 import { discover, parseJson, Registration } from '#actors/client/recipes/services.ts';
@@ -10,6 +11,7 @@ import { ArchivedTasks } from '#actors/framework/tasks/store/archived-tasks.ts';
 import type { FrameworkNode } from '#actors/master/model/framework.ts';
 import type { LaunchNode } from '#actors/master/model/launch.ts';
 import { Seal } from '#actors/shared/auth/seal.ts';
+import { createCipher } from '#actors/testing/cipher.ts';
 import type { Checked } from '#protocol/core/checks.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type * as shapes from '#protocol/znodes/stored-records.ts';
@@ -175,7 +177,7 @@ fuzz({
     samples: ended,
     parse(bytes) {
       const history = { get: () => ({ body: String(bytes) }) };
-      new ArchivedTasks(history as never, () => undefined).get('t1' as TaskId);
+      new ArchivedTasks(history as never, createCipher(), () => undefined).get('t1' as TaskId);
     },
     errors: ['NO_HISTORY'],
   },

@@ -7,6 +7,7 @@ import { Lifetime } from '#simulation/core/lifetime.ts';
 import { SeededRandom } from '#simulation/core/random.ts';
 import { Scheduler } from '#simulation/core/scheduler.ts';
 import { SimulatedDisk } from '#simulation/world/disk.ts';
+import { createCipher } from '../../testing/cipher.ts';
 import { FakeClock } from '../../testing/fake-clock.ts';
 import { FakeStorage } from '../../testing/fake-storage.ts';
 import { silentLog } from '../../testing/silent-log.ts';
@@ -166,7 +167,7 @@ describe('the replayed state', () => {
 
 describe('the journal', () => {
   function open(storage: FakeStorage, compactBytes = 1000): Journal {
-    return new Journal(storage, silentLog, { compactBytes });
+    return new Journal(storage, silentLog, { cipher: createCipher(), compactBytes });
   }
 
   it('appends once per turn, and calls back when the records are durable', () => {
@@ -243,7 +244,7 @@ describe('the journal', () => {
     content[Math.floor(content.length / 2)]! ^= 0xff;
     const errors: unknown[] = [];
     const log = { ...silentLog, error: (message: string) => errors.push(message) };
-    const next = new Journal(storage, log, { compactBytes: 1000 });
+    const next = new Journal(storage, log, { cipher: createCipher(), compactBytes: 1000 });
     expect([...next.recover().attempts.keys()]).toEqual(['a.1', 'c.1']);
     expect(errors).toEqual(['journal is corrupt: attempts may be missing']);
   });
@@ -255,6 +256,7 @@ describe('the journal', () => {
       const disk = new SimulatedDisk(scheduler, new SeededRandom(seed));
       const attached = () => {
         const journal = new Journal(disk.attach(new Lifetime('agent')), silentLog, {
+          cipher: createCipher(),
           compactBytes: 100_000,
         });
         return { journal, found: [...journal.recover().attempts.keys()] };

@@ -3,9 +3,11 @@
  * written with one sync (group commit), and the file is compacted when most of it is obsolete. A
  * caller that needs durability passes a callback.
  */
+
 import { findDifference } from '#protocol/agents/batches.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Logger, Storage, StorageFailure } from '../../ports/actor.ts';
+import type { RecordCipher } from '../../shared/auth/record-cipher.ts';
 import type { AssignedTask } from '../model/task.ts';
 import { frame, readFrames } from './frames.ts';
 import {
@@ -24,6 +26,7 @@ export interface JournalOptions {
    * compaction.
    */
   readonly compactBytes: number;
+  readonly cipher: RecordCipher;
 }
 
 export class Journal {
@@ -61,7 +64,7 @@ export class Journal {
     // A crash during an append leaves an incomplete last record, the torn tail, which nobody was
     // told is durable. Anything else that is unreadable is damage, and we recover what is left.
     const frames = readFrames(content);
-    const records = frames.payloads.flatMap((payload) => decodeRecord(payload) ?? []);
+    const records = frames.payloads.flatMap((payload) => this.decode(payload) ?? []);
     if (frames.corruptBytes > 0 || records.length < frames.payloads.length)
       this.log.error('journal is corrupt: attempts may be missing', {
         file: JOURNAL_FILE,
@@ -85,7 +88,7 @@ export class Journal {
 
   /** Buffers a record for the next `commit`. `saved` is called when it is durable. */
   add(record: JournalRecord, saved?: () => void): void {
-    const bytes = frame(encodeRecord(this.shorten(record)));
+    const bytes = this.encode(this.shorten(record));
     this.waiting.push(bytes);
     this.bytes += bytes.length;
     if (saved !== undefined) this.whenSaved(saved);
@@ -121,7 +124,7 @@ export class Journal {
    */
   compact(live: Iterable<JournalRecord>): void {
     this.commit(true);
-    const pieces = [...live].map((record) => frame(encodeRecord(record)));
+    const pieces = [...live].map((record) => this.encode(record));
     const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0);
     const content = new Uint8Array(bytes);
     let offset = 0;
@@ -132,6 +135,27 @@ export class Journal {
     this.bytes = bytes;
     this.compactAtBytes = Math.max(this.options.compactBytes, 4 * bytes);
     this.storage.replace(JOURNAL_FILE, content, throwOnFailure);
+  }
+
+  /** Has the next turn rewrite the journal if it contains variables that can now be encrypted. */
+  setClusterVersion(clusterVersion: string): void {
+    const { cipher } = this.options;
+    if (cipher.setClusterVersion(clusterVersion) && cipher.hasSeenClearRecord)
+      this.compactAtBytes = 0;
+  }
+
+  private encode(record: JournalRecord): Uint8Array {
+    return frame(encodeRecord(hasTask(record) ? this.options.cipher.encrypt(record) : record));
+  }
+
+  /** Returns undefined for a damaged record. */
+  private decode(payload: Uint8Array): JournalRecord | undefined {
+    const record = decodeRecord(payload);
+    try {
+      return record && hasTask(record) ? this.options.cipher.decrypt(record) : record;
+    } catch {
+      return undefined;
+    }
   }
 
   /** Writes what the launches of one commit have in common only once. */
@@ -145,6 +169,10 @@ export class Journal {
     this.lastLaunched = record.task;
     return record;
   }
+}
+
+function hasTask({ kind }: JournalRecord): boolean {
+  return kind === 'launch' || kind === 'similar';
 }
 
 /** A write that the storage does not repeat is fatal: the process exits, and recovers its tasks once the disk works again. */

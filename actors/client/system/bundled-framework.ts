@@ -26,6 +26,7 @@ import type { multiOperation } from '#protocol/znodes/znode-api.ts';
 import type { CommitSlicer } from '../../core/commit-slicer.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
+import type { RecordCipher } from '../../shared/auth/record-cipher.ts';
 import type { Seal } from '../../shared/auth/seal.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
@@ -162,6 +163,8 @@ export interface BundledDeps {
   readonly slicer: CommitSlicer;
   /** Encrypts data that only agents may read. */
   readonly seal: Seal;
+  /** Encrypts the variables in stored records. */
+  readonly cipher: RecordCipher;
   readonly secrets: SecretStorage;
   readonly directories: DirectorySearch;
   readonly serviceHost: ServiceHost;
@@ -249,6 +252,8 @@ export interface BundledFramework {
   taskWithVolume(name: string, owner: string): string | undefined;
   /** Whether any task is pending or running. */
   hasLiveTasks(): boolean;
+  /** Writes the records again that have variables, so that those are encrypted. */
+  encryptClearRecords(): void;
   /** The owners of live tasks, schedules and services, with repetitions. */
   listOwners(): Iterable<string>;
   /** The ids of the agents that a service would wait for if they were not gone, with repetitions. */
@@ -264,5 +269,5 @@ export interface BundledFrameworkFactory {
   readonly info: FrameworkInfo;
   create(deps: BundledDeps): BundledFramework;
   /** Called on a standby: reads ahead the records that `recover` will need. */
-  preload(reader: TreeReader, found: (launch: StoredLaunch) => void): void;
+  preload(reader: TreeReader, cipher: RecordCipher, found: (launch: StoredLaunch) => void): void;
 }

@@ -34,8 +34,8 @@ export function bundledTasks(
     id: FRAMEWORK_ID,
     info: FRAMEWORK_INFO,
     create: (deps) => new TasksFramework(deps, replica, retention, listBuckets),
-    preload: (reader, found) =>
-      readTasks(reader, listBuckets(), (task) => {
+    preload: (reader, cipher, found) =>
+      readTasks(reader, cipher, listBuckets(), (task) => {
         // An element's launch needs its array, and one that has not started will change soon.
         if ('node' in task || task.attempt?.startedAtMs === undefined) return;
         for (const launch of listStoredLaunches(task)) found(launch);

@@ -6,6 +6,7 @@ import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
+import type { RecordCipher } from '../../shared/auth/record-cipher.ts';
 import { internSubtrees } from '../../shared/interning.ts';
 import type { Task } from './model/task.ts';
 import {
@@ -39,8 +40,10 @@ export class TaskRecovery {
   private readonly arrays: Task[] = [];
   private readonly elements: RecoveredElement[] = [];
   private readonly listBuckets: () => Iterable<string>;
+  private readonly cipher: RecordCipher;
 
-  constructor(deps: TreeReaderDeps, listBuckets: () => Iterable<string>) {
+  constructor(deps: TreeReaderDeps, cipher: RecordCipher, listBuckets: () => Iterable<string>) {
+    this.cipher = cipher;
     this.listBuckets = listBuckets;
     this.reader = new TreeReader(deps);
     this.work = new TimeSlicer(deps.clock);
@@ -60,6 +63,7 @@ export class TaskRecovery {
       for (const store of stores) store.recover(this.reader);
       readTasks(
         this.reader,
+        this.cipher,
         this.listBuckets(),
         (found) => this.collect(found),
         (...args) => this.skip(...args),
@@ -133,6 +137,7 @@ export function sortByNumber<Item extends Pick<Task, 'order'>>(tasks: readonly I
  */
 export function readTasks(
   reader: TreeReader,
+  cipher: RecordCipher,
   buckets: Iterable<string>,
   found: (task: RecoveredRecord) => void = () => undefined,
   unreadable: (id: TaskId, error: unknown, hasState: boolean) => void = () => undefined,
@@ -151,7 +156,7 @@ export function readTasks(
       reader.get(treePaths.task(id), (node) => {
         try {
           assert(node !== undefined, `the znode ${treePaths.task(id)} is missing`);
-          collect(decodeTaskNode(node), state && decodeTaskState(state));
+          collect(cipher.decrypt(decodeTaskNode(node)), state && decodeTaskState(state));
         } catch (error) {
           unreadable(id, error, state !== undefined);
         }

@@ -68,6 +68,7 @@ import { HeldTasks } from './queries/held-tasks.ts';
 import { TaskRecovery } from './recovery.ts';
 import { SearchService } from './search/search-service.ts';
 import { ArchivedTasks } from './store/archived-tasks.ts';
+import { TaskEncryption } from './store/task-encryption.ts';
 import { type Orphan, TaskStore } from './store/task-store.ts';
 import { Admission } from './submit/admission.ts';
 import { TaskDirectories } from './submit/directories.ts';
@@ -101,6 +102,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   private readonly imageTasks: ImageTasks;
   private readonly heldTasks = new HeldTasks();
   private readonly recovery: TaskRecovery;
+  private readonly encryption: TaskEncryption;
   readonly uses: UseTracker;
   readonly archiver: Archiver;
   readonly health: HistoryHealth;
@@ -121,7 +123,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.metricsCollector = metrics;
     this.historyMs = replica.historyLimits.fullMs;
     this.deps = deps;
-    taskStore.archived = new ArchivedTasks(replica.store, (id) => taskStore.get(id));
+    taskStore.archived = new ArchivedTasks(replica.store, deps.cipher, (id) => taskStore.get(id));
     this.uses = new UseTracker(deps, taskStore, this.historyMs);
     const reportUse = () => this.uses.report(this.historyMs);
     const archiverDeps = { bundled: deps, reportUse, taskStore, replica, retention, metrics };
@@ -176,7 +178,12 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     const { failedAttempts, reservationHolders } = this;
     this.attempts = new AttemptController({ ...attemptDeps, failedAttempts, reservationHolders });
     const readerDeps = { client: deps.client, skipRecord: deps.skipRecord, clock, log };
-    this.recovery = new TaskRecovery({ ...readerDeps, cache: deps.memory }, listBuckets);
+    this.recovery = new TaskRecovery(
+      { ...readerDeps, cache: deps.memory },
+      deps.cipher,
+      listBuckets,
+    );
+    this.encryption = new TaskEncryption(deps, taskStore);
     this.serviceVolumes = deps.serviceHost.volumes;
     this.admission = new Admission(deps, taskStore, (request, owner) =>
       requireSecrets(this.services.store.config, request, owner),
@@ -187,6 +194,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       submitTask(submitDeps, entrance, submission);
     this.schedules = new CronScheduler({
       ...readerDeps,
+      cipher: deps.cipher,
       taskStore,
       admission,
       submit: submitAs('scheduledRun'),
@@ -360,7 +368,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       assertStateConsistent(task);
       return encodeTaskState(task, this.deps.launches);
     };
-    const tasks = this.taskStore.takeChanges(acl, encodeState);
+    const tasks = this.taskStore.takeChanges(acl, encodeState, this.deps.cipher);
+    const encrypted = this.encryption.takeChanges();
     this.endRequests.answerDue();
     const archived = this.archiver.takeChanges();
     this.uses.flush();
@@ -374,6 +383,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       interleavePuts(tasks, services.deferred),
       services.deletes,
       this.schedules.store.takeChanges(acl, this.deps.acl),
+      encrypted,
       archived,
       this.uses.records.takeChanges(acl),
     ]);
@@ -428,6 +438,12 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       for (const { agentId } of [...unconfirmed, ...volatile.lastEnds.values()])
         if (agentId) yield agentId;
     }
+  }
+
+  encryptClearRecords(): void {
+    this.services.store.encryptClearRecords();
+    this.schedules.store.encryptClearRecords(this.deps.getRecordBytesMax());
+    this.encryption.start();
   }
 
   hasLiveTasks(): boolean {

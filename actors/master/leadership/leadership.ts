@@ -26,6 +26,7 @@ import type { SkipRecord, TreeCache } from '../../client/tree-reader.ts';
 import { forEachInSteps } from '../../core/time-slicer.ts';
 import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
 import type { Ports, Timer } from '../../ports/actor.ts';
+import type { RecordCipher } from '../../shared/auth/record-cipher.ts';
 import { NatsDispatcher } from '../api/nats/dispatcher.ts';
 import { createHandlers } from '../api/nats/handlers.ts';
 import { AclMigration } from '../auth/acl-migration.ts';
@@ -51,6 +52,8 @@ export interface LeadershipDeps extends KernelDeps {
   /** The warm standby's znode cache, which recovery consumes. */
   readonly cache: TreeCache;
   readonly recoveredLaunches: RecoveredLaunches;
+  /** Has decrypted the records in `cache`. */
+  readonly cipher: RecordCipher;
   readonly listener: SubmissionListener;
 }
 
@@ -77,7 +80,7 @@ export class Leadership implements ServingLeadership {
   private idleTick: Timer | undefined;
 
   constructor(deps: LeadershipDeps) {
-    const { options, cache } = deps;
+    const { options, cache, cipher } = deps;
     this.scope = new LeadershipScope(deps.ports, deps.client);
     const { ports, client } = this.scope;
     this.ports = ports;
@@ -122,6 +125,7 @@ export class Leadership implements ServingLeadership {
       getRecordBytesMax: () => computeRecordBytesMax(transport.maxPayloadBytes),
       slicer: this.kernel.slicer,
       seal,
+      cipher,
       secrets: this.kernel.secrets,
       checkVolumes: (named, owner) => volumes.check(named, owner),
       getDefaultMemory: (role) => this.kernel.ledger.roles.getDefaultMemory(role),
@@ -167,6 +171,7 @@ export class Leadership implements ServingLeadership {
     this.recovery = new Recovery({
       client,
       cache,
+      cipher,
       clock,
       log,
       skipRecord,
@@ -189,10 +194,12 @@ export class Leadership implements ServingLeadership {
       reservations: ledger.reservations,
       bundledOwner: this.bundledOwner,
       recoveredLaunches: deps.recoveredLaunches,
-      done: () =>
+      done: () => {
+        cipher.setClusterVersion(this.kernel.clusterVersion.current);
         this.migration.run(() =>
           this.bundled.recover(this.createLaunchRecovery(), () => this.begin()),
-        ),
+        );
+      },
     });
   }
 
@@ -299,7 +306,7 @@ export class Leadership implements ServingLeadership {
   private takeChanges(): Iterable<WriteGroup> {
     const { kernel } = this;
     const frameworks = kernel.frameworkStore.takeChanges(this.acl);
-    const launches = kernel.launchZnodes.takeChanges(this.aclMigration.acl);
+    const launches = kernel.launchZnodes.takeChanges(this.aclMigration.acl, this.deps.cipher);
     return concatWriteGroups([
       kernel.audit.takeChanges(this.acl),
       kernel.users.takeChanges(this.acl),
@@ -378,10 +385,26 @@ export class Leadership implements ServingLeadership {
       kernel.inbox.receive(delivery),
     );
     kernel.joinedHosts.begin((delivery, host) => kernel.inbox.receive(delivery, host));
-    kernel.clusterVersion.follow(kernel.client, () => kernel.registration.closeOutdatedAgents());
+    this.encryptClearRecords();
+    kernel.clusterVersion.follow(kernel.client, () => {
+      kernel.registration.closeOutdatedAgents();
+      if (this.deps.cipher.setClusterVersion(kernel.clusterVersion.current))
+        this.encryptClearRecords();
+    });
     // Runs the first tick soon, for deadlines that expired while there was no leader.
     this.scheduleTick(false);
     this.deps.master.onRecovered();
+  }
+
+  /** Rewrites what was stored before the upgrade to 1.5 was finalized. The next leader resumes it. */
+  private encryptClearRecords(): void {
+    const { isEnabled, hasSeenClearRecord } = this.deps.cipher;
+    if (!isEnabled || !hasSeenClearRecord) return;
+    const { launches, log } = this.kernel;
+    log.info('encrypting the stored variables');
+    for (const launch of launches.all())
+      if (launch.framework !== this.bundledOwner.framework) launches.markDirty(launch);
+    this.bundled.encryptClearRecords();
   }
 
   /** Whether there is no launch, no move, no pending task and no external framework. */

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { AgentId, AttemptId, FrameworkId } from '#protocol/core/ids.ts';
 import { toMesos } from '#protocol/resources/mesos-resources.ts';
 import { NOTHING } from '#protocol/resources/resources.ts';
+import { createCipher } from '../../testing/cipher.ts';
 import { type DecodedLaunch, decodeLaunch } from '../model/launch.ts';
 import { RecoveredLaunches } from './recovered-launches.ts';
 
@@ -28,7 +29,7 @@ function read(taskId: string, stagedAtMs: number, port: number): DecodedLaunch {
     pending: [],
   };
   const attemptId = `${taskId}.${stagedAtMs}` as AttemptId;
-  return decodeLaunch(attemptId, Buffer.from(JSON.stringify(node)));
+  return decodeLaunch(attemptId, Buffer.from(JSON.stringify(node)), createCipher());
 }
 
 function reading(

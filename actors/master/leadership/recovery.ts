@@ -6,6 +6,7 @@
 import type { AttemptId, FrameworkId } from '#protocol/core/ids.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { type ReadRecord, TreeReader, type TreeReaderDeps } from '../../client/tree-reader.ts';
+import type { RecordCipher } from '../../shared/auth/record-cipher.ts';
 import type { BundledOwner } from '../bundled/bundled-owner.ts';
 import type { FrameworkManager } from '../frameworks/framework-manager.ts';
 import { decodeFramework, type FrameworkNode } from '../model/framework.ts';
@@ -16,6 +17,7 @@ import type { RecoveredLaunches } from './recovered-launches.ts';
 const YEAR_SECONDS = 365 * 86_400;
 
 export interface RecoveryDeps extends TreeReaderDeps {
+  readonly cipher: RecordCipher;
   readonly frameworks: FrameworkManager;
   /** Stores that recover their own znodes. */
   readonly stores: readonly { recover(reader: TreeReader): void }[];
@@ -50,7 +52,7 @@ export class Recovery {
 
   private readFramework(id: FrameworkId): void {
     const { reader } = this;
-    const { bundledOwner, recoveredLaunches } = this.deps;
+    const { bundledOwner, recoveredLaunches, cipher } = this.deps;
     const read = (data: Uint8Array, hasLaunchesZnode: boolean) => {
       // The parent znode of the launches is deleted when a framework completes. The record says so
       // too, but it may be invalid, and then `decode` replaces it. Later writes create or delete
@@ -60,7 +62,7 @@ export class Recovery {
       recoveredLaunches.attach(framework);
       // The launches of a submitted task are in that task's record.
       if (framework !== bundledOwner.framework)
-        readLaunches(reader, id, (found) => recoveredLaunches.addFound(found, framework));
+        readLaunches(reader, cipher, id, (found) => recoveredLaunches.addFound(found, framework));
     };
     reader.get(treePaths.framework(id), (data) => {
       // The znode was listed a moment ago. No master can have deleted it since: the former leader
@@ -89,6 +91,7 @@ export class Recovery {
 /** Reads all launches of a framework, and skips the invalid ones. */
 export function readLaunches(
   reader: TreeReader,
+  cipher: RecordCipher,
   frameworkId: FrameworkId,
   found: (launch: DecodedLaunch) => void,
 ): void {
@@ -100,7 +103,7 @@ export function readLaunches(
       // listing.
       if (data === undefined) return;
       try {
-        last = decodeLaunch(attemptId, data, last);
+        last = decodeLaunch(attemptId, data, cipher, last);
         keep(last);
       } catch (error) {
         reader.skip(treePaths.launch(frameworkId, attemptId), error);

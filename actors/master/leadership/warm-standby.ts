@@ -3,6 +3,7 @@
  * the launches, so that after a failover it reads only what has changed (decision 54). This is only
  * an optimization; correctness does not depend on its progress.
  */
+
 import type { FrameworkId } from '#protocol/core/ids.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { SessionClient } from '../../client/session/session-client.ts';
@@ -10,6 +11,8 @@ import { type TreeCache, TreeReader } from '../../client/tree-reader.ts';
 import { TimeSlicer } from '../../core/time-slicer.ts';
 import { msUntilAlignedTick } from '../../core/timer-coalescing.ts';
 import type { Ports, Timer } from '../../ports/actor.ts';
+import { RecordCipher } from '../../shared/auth/record-cipher.ts';
+import { Seal } from '../../shared/auth/seal.ts';
 import { defaultTiming, type MasterOptions } from '../config/options.ts';
 import { RecoveredLaunches } from './recovered-launches.ts';
 import { readLaunches } from './recovery.ts';
@@ -29,6 +32,7 @@ export class WarmStandby {
   private readonly periodMs: number;
   private cache: TreeCache = new Map();
   private recoveredLaunches = new RecoveredLaunches();
+  private cipher: RecordCipher;
   private readonly work: TimeSlicer;
   private reader: TreeReader | undefined;
   private timer: Timer | undefined;
@@ -39,22 +43,24 @@ export class WarmStandby {
     this.ports = ports;
     this.client = client;
     this.options = options;
+    this.cipher = new RecordCipher(new Seal(options.digest));
     this.work = new TimeSlicer(ports.clock);
     this.periodMs = options.timing?.standbyScanMs ?? defaultTiming.standbyScanMs;
     this.timer = ports.clock.after(Math.min(FIRST_SCAN_MS, this.periodMs), () => this.scan());
   }
 
   /** Stops scanning and hands the preloaded state to the caller. */
-  stop(): { readonly cache: TreeCache; readonly recoveredLaunches: RecoveredLaunches } {
-    const { cache, recoveredLaunches } = this;
+  stop(): { cache: TreeCache; recoveredLaunches: RecoveredLaunches; cipher: RecordCipher } {
+    const { cache, recoveredLaunches, cipher } = this;
     this.timer?.cancel();
     this.reader?.cancel();
     this.work.end();
     this.cache = new Map();
     this.recoveredLaunches = new RecoveredLaunches();
+    this.cipher = new RecordCipher(new Seal(this.options.digest));
     this.reader = undefined;
     this.records = 0;
-    return { cache, recoveredLaunches };
+    return { cache, recoveredLaunches, cipher };
   }
 
   private scheduleScan(): void {
@@ -67,7 +73,7 @@ export class WarmStandby {
   }
 
   private scan(isRepeated = false): void {
-    const { client, cache, recoveredLaunches } = this;
+    const { client, cache, recoveredLaunches, cipher } = this;
     const { clock, log } = this.ports;
     const { bundled } = this.options;
     const reader = new TreeReader({ client, clock, log, cache });
@@ -77,10 +83,12 @@ export class WarmStandby {
     const begin = () => {
       reader.children(treePaths.frameworks, (id) => {
         const launcher = recoveredLaunches.getLauncher(id as FrameworkId);
-        readLaunches(reader, launcher.id, (found) => recoveredLaunches.addFound(found, launcher));
+        readLaunches(reader, cipher, launcher.id, (found) =>
+          recoveredLaunches.addFound(found, launcher),
+        );
       });
       const launcher = recoveredLaunches.getLauncher(bundled.id);
-      bundled.preload(reader, (found) =>
+      bundled.preload(reader, cipher, (found) =>
         recoveredLaunches.addStored(found, launcher, () => undefined),
       );
     };

@@ -25,6 +25,7 @@ import { getTaskGraceMs, getTaskWarningMs } from '#protocol/tasks/spec/task-info
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import type { Report } from '#protocol/tasks/task-views.ts';
 import { storedLaunch } from '#protocol/znodes/stored-records.ts';
+import type { RecordCipher } from '../../shared/auth/record-cipher.ts';
 import { internString, internSubtrees } from '../../shared/interning.ts';
 import type { Allocation } from '../scheduling/ledger/ledger.ts';
 import type { Loan } from '../scheduling/ledger/loans.ts';
@@ -163,8 +164,8 @@ export interface LaunchNode extends Readonly<StoredLaunchFields> {
   readonly history?: readonly (readonly [PastStatus['state'], seconds: number])[] | undefined;
 }
 
-export function encodeLaunch(launch: Launch): Uint8Array {
-  return encodeRecord(toLaunchNode(launch));
+export function encodeLaunch(launch: Launch, cipher: RecordCipher): Uint8Array {
+  return encodeRecord(cipher.encrypt(toLaunchNode(launch)));
 }
 
 export function toLaunchNode(launch: Launch): LaunchNode {
@@ -222,9 +223,11 @@ export interface DecodedLaunch extends Omit<Launch, 'framework'> {
 export function decodeLaunch(
   attemptId: AttemptId,
   data: Uint8Array,
+  cipher: RecordCipher,
   before?: DecodedLaunch,
 ): DecodedLaunch {
-  return fromLaunchNode(attemptId, decodeStored<LaunchNode>(data, storedLaunch), before);
+  const node = cipher.decrypt(decodeStored<LaunchNode>(data, storedLaunch));
+  return fromLaunchNode(attemptId, node, before);
 }
 
 /** Throws InvariantError, as `decodeLaunch` does. */

@@ -1,8 +1,10 @@
 /** Persists launches as znodes of their own, `/mesozoo/frameworks/<framework>/tasks/<attempt>`. */
+
 import type { AttemptId } from '#protocol/core/ids.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Write, WriteGroup } from '../../client/system/bundled-framework.ts';
+import type { RecordCipher } from '../../shared/auth/record-cipher.ts';
 import { encodeLaunch, type Launch } from '../model/launch.ts';
 import type { LaunchChange } from '../model/launch-owner.ts';
 
@@ -22,25 +24,35 @@ export class LaunchZnodes {
    * launch may use resources released in the same turn, and the znodes must not show a resource as
    * allocated twice, wherever the batch is split.
    */
-  takeChanges(acl: AclEntry[]): Record<'updates' | 'creations', Iterable<WriteGroup>> {
+  takeChanges(
+    acl: AclEntry[],
+    cipher: RecordCipher,
+  ): Record<'updates' | 'creations', Iterable<WriteGroup>> {
     const changes = this.dirty;
     this.dirty = new Map();
-    return { updates: buildUpdates(changes), creations: buildCreations(changes, acl) };
+    return {
+      updates: buildUpdates(changes, cipher),
+      creations: buildCreations(changes, acl, cipher),
+    };
   }
 }
 
-function* buildUpdates(changes: Changes): Generator<WriteGroup> {
+function* buildUpdates(changes: Changes, cipher: RecordCipher): Generator<WriteGroup> {
   for (const [launch, change] of changes)
     if (change === 'updated')
-      yield [{ op: 'set', path: getPath(launch), data: encodeLaunch(launch) }];
+      yield [{ op: 'set', path: getPath(launch), data: encodeLaunch(launch, cipher) }];
     else if (change === 'removed') yield [{ op: 'delete', path: getPath(launch) }];
 }
 
-function* buildCreations(changes: Changes, acl: AclEntry[]): Generator<WriteGroup> {
+function* buildCreations(
+  changes: Changes,
+  acl: AclEntry[],
+  cipher: RecordCipher,
+): Generator<WriteGroup> {
   const create = (launch: Launch): Write => ({
     op: 'create',
     path: getPath(launch),
-    data: encodeLaunch(launch),
+    data: encodeLaunch(launch, cipher),
     acl,
   });
   // A task group is written atomically.

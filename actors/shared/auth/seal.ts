@@ -66,6 +66,7 @@ const PURPOSE = 'mesozoo: task payloads';
 const GRANT_PURPOSE = 'mesozoo: grants for files';
 const ATTEMPT_PURPOSE = 'mesozoo: requests of attempts';
 const NAME_PURPOSE = 'mesozoo: names of secrets';
+const NONCE_PURPOSE = 'mesozoo: nonces of texts';
 const NAME_BYTES = 16;
 const HOST_PURPOSE = 'mesozoo: the secret of the host ';
 /** Bounds the cache, because any request can name a host. */
@@ -79,6 +80,11 @@ export function deriveHostSecret(systemSecret: string, host: string): string {
 function deriveSecret(digest: string, host: string): string {
   const key = hkdfSync('sha256', digest, '', HOST_PURPOSE + host, KEY_BYTES);
   return `m_${Buffer.from(key).toString('base64url')}`;
+}
+
+/** Returns the length of the result of `Seal.sealText`. */
+export function measureSealedText(text: string): number {
+  return 4 * Math.ceil((NONCE_BYTES + Buffer.byteLength(text) + TAG_BYTES) / 3);
 }
 
 export class Seal {
@@ -179,6 +185,21 @@ export class Seal {
   unseal(sealed: string): TaskPayload | undefined {
     if (this.last?.sealed !== sealed) this.last = { sealed, payload: this.unpack(sealed) };
     return this.last.payload;
+  }
+
+  /**
+   * Encrypts without compressing, and returns base64. The nonce is a keyed hash of the text, so only
+   * equal texts share one, and those have equal results.
+   */
+  sealText(text: string): string {
+    const nonce = createHmac('sha256', this.getKey(NONCE_PURPOSE)).update(text).digest();
+    return this.encrypt(nonce.subarray(0, NONCE_BYTES), Buffer.from(text));
+  }
+
+  /** Returns undefined if the text was not sealed with this secret. */
+  unsealText(sealed: string): string | undefined {
+    const opened = this.decrypt(sealed);
+    return opened && Buffer.from(opened.packed).toString();
   }
 
   private unpack(sealed: string): TaskPayload | undefined {

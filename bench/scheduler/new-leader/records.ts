@@ -7,6 +7,7 @@ import { buildAttemptId } from '#actors/framework/tasks/model/identity.ts';
 import type { Task } from '#actors/framework/tasks/model/task.ts';
 import { buildWrites, encodeTaskState } from '#actors/framework/tasks/model/task-codec.ts';
 import type { LaunchRecordFields } from '#actors/master/bundled/launch-record.ts';
+import { createCipher } from '#actors/testing/cipher.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
@@ -65,5 +66,8 @@ export function buildRunningTask(
     statuses: 2,
   };
   const encodeState = () => encodeTaskState(task, { getRecord: () => record });
-  return { attemptId, records: buildWrites(task, 'create', systemAcl(digest), encodeState) };
+  return {
+    attemptId,
+    records: buildWrites(task, 'create', systemAcl(digest), encodeState, createCipher(digest)),
+  };
 }

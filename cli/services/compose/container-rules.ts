@@ -178,9 +178,9 @@ function toArguments(argv: string[]): Fragment {
 }
 
 /**
- * Any value may be a password, so variables go into `sealedEnv`, which is stored encrypted. An
+ * Any value may be a password, so variables go into `sealedEnv`, whose values are never shown. An
  * agent drops the names in NOT_INHERITABLE from `sealedEnv`, because they normally describe the
- * submitter's process. Those few go into the plain `env`.
+ * submitter's process. Those few go into `env`.
  */
 function translateEnvironment(
   variables: Record<string, string | null>,

@@ -71,7 +71,7 @@ export class Variables {
     const { name } = placeholder;
     const value = this.fromOptions.get(name) ?? this.fromFiles[name] ?? this.defaults.get(name);
     if (this.secretNames.has(name))
-      return refuse(`${name} is a secret, and variables are not encrypted: use secret.${name}`);
+      return refuse(`${name} is a secret, and variables are shown in plans: use secret.${name}`);
     this.usedNames.add(name);
     if (typeof value === 'string') return value;
     const remedy = `pass --var ${name}=VALUE, or set it in an --env-file`;

@@ -23,7 +23,10 @@ export const executionFields = {
     .optional()
     .describe('A program and its arguments, without a shell'),
   ...containerRequestFields,
-  env: z.record(variableName, text).default({}).describe('Environment variables'),
+  env: z
+    .record(variableName, text)
+    .default({})
+    .describe('Environment variables; they are stored encrypted'),
   cwd: directory
     .optional()
     .describe('The working directory, as a path on the agent; default: the sandbox'),

@@ -109,6 +109,35 @@ export function toLongForm(uri: RequestedUri): Exclude<RequestedUri, string> {
   return typeof uri === 'string' ? { value: uri } : uri;
 }
 
+/** Replaces each password by `***`. Returns the same list if it has none. */
+export function maskUris<List extends readonly (string | { readonly value: string })[]>(
+  uris: List,
+): List {
+  const masked = uris.map((uri) => {
+    if (typeof uri === 'string') return maskPassword(uri);
+    const value = maskPassword(uri.value);
+    return value === uri.value ? uri : { ...uri, value };
+  });
+  return masked.every((uri, at) => uri === uris[at]) ? uris : (masked as unknown as List);
+}
+
+/** Returns a request or a command as it may be shown. */
+export function maskUrisOf<Holder extends { readonly uris?: Parameters<typeof maskUris>[0] }>(
+  holder: Holder,
+): Holder {
+  return holder.uris === undefined ? holder : { ...holder, uris: maskUris(holder.uris) };
+}
+
+/** A name without a password is masked too, because it is usually a token. */
+function maskPassword(uri: string): string {
+  if (!URL.canParse(uri)) return uri;
+  const url = new URL(uri);
+  if (url.password !== '') url.password = '***';
+  else if (url.username !== '') url.username = '***';
+  else return uri;
+  return url.href;
+}
+
 export function toCommandUri(uri: RequestedUri): Uri {
   const { outputFile, ...same } = toLongForm(uri);
   return { ...same, ...(outputFile !== undefined && { output_file: outputFile }) };

@@ -2,18 +2,22 @@
  * Checks that an agent acts only on what a power loss would leave on its disk. Such a fault rarely
  * falls between an action and its sync, so the checker reads the disk at each action instead.
  */
+
 import { readFrames } from '#actors/agent/checkpoint/frames.ts';
 import { decodeRecord, type JournalRecord, replay } from '#actors/agent/checkpoint/records.ts';
+import { createCipher } from '#actors/testing/cipher.ts';
 import type { AgentMessage, MasterMessage, StatusUpdate } from '#protocol/agents/messages.ts';
 import { decode } from '#protocol/core/codec.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
+import { SYSTEM_DIGEST } from '../../nodes/node.ts';
 import type { World } from '../../world/world.ts';
 import { listCompactionLosses } from './compaction.ts';
 import { StopChecker } from './stops.ts';
 
 const JOURNAL_FILE = 'attempts.journal';
 const IDENTITY_FILE = 'agent';
+const cipher = createCipher(SYSTEM_DIGEST);
 
 export class CheckpointChecker {
   private readonly world: World;
@@ -125,7 +129,9 @@ export class CheckpointChecker {
 }
 
 function decodeRecords(payloads: readonly Uint8Array[]): JournalRecord[] {
-  return payloads.flatMap((payload) => decodeRecord(payload) ?? []);
+  return payloads
+    .flatMap((payload) => decodeRecord(payload) ?? [])
+    .map((one) => cipher.decrypt(one));
 }
 
 export function listUpdates(message: AgentMessage): readonly StatusUpdate[] {

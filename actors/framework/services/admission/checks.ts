@@ -1,6 +1,7 @@
 /** The checks that a request to change a service must pass before anything is changed. */
 
 import { type Caller, requireManagePermission } from '#actors/shared/auth/caller.ts';
+import { measureEncrypted } from '#actors/shared/auth/record-cipher.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { requireWithinLongest } from '#protocol/cluster/role-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -229,7 +230,7 @@ function checkAgents(deps: Deps, definition: Definition): void {
 
 /** A write that the tree rejects would make the leader step down. */
 function checkSize(definition: Definition, bytesMax: number): void {
-  const bytes = Buffer.byteLength(JSON.stringify(definition));
+  const bytes = measureEncrypted(definition);
   if (bytes > bytesMax)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',

@@ -1,5 +1,6 @@
 /** Has the agents of new instances fetch their image, and follows which agents have a local one. */
 
+import { measureEncrypted } from '#actors/shared/auth/record-cipher.ts';
 import {
   type Definition,
   getDeployment,
@@ -33,7 +34,7 @@ export function listEngineAgents(deps: Deps, definition: Definition, owner: stri
 /** A write that the tree rejects would make the leader step down. */
 export function fitsRecord(deps: Deps, version: Version): boolean {
   const holdersBytes = version.image?.digest === undefined ? HOLDERS_MAX * HOLDER_BYTES : 0;
-  return Buffer.byteLength(JSON.stringify(version)) + holdersBytes <= deps.getRecordBytesMax();
+  return measureEncrypted(version) + holdersBytes <= deps.getRecordBytesMax();
 }
 
 /** Whether `predecessor` may stop, because its successor's agent has the image. If not, records why. */

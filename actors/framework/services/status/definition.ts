@@ -3,12 +3,13 @@
 import { toWrittenReadiness } from '#protocol/services/auto-values.ts';
 import type { ServiceDefinition } from '#protocol/services/service-views.ts';
 import { PRIVATE_NETWORK } from '#protocol/services/spec/networks.ts';
+import { maskUrisOf } from '#protocol/tasks/spec/uris.ts';
 import { getTargetVersion, type Service } from '../model/records.ts';
 
 export function toDefinitionView(service: Service): ServiceDefinition {
   const { number, request, settings, payload } = getTargetVersion(service);
   // `splitSpec` has added the retry settings.
-  const { retry, requeue, image, command, argv, container, ...task } = request;
+  const { retry, requeue, image, command, argv, container, ...task } = maskUrisOf(request);
   const { name, application, interpolation, conditions, listen, protocol, ports, ...rest } =
     settings;
   const fields = {

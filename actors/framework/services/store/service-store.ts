@@ -8,6 +8,8 @@
 import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { TreeReader } from '#actors/client/tree-reader.ts';
 import type { PersistedChart } from '#actors/core/shared-chart.ts';
+import { hasPrivateFields } from '#actors/shared/auth/private-fields.ts';
+import { measureEncrypted } from '#actors/shared/auth/record-cipher.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { upgradeVersion, VERSION_FORMAT } from '#formats/services.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -57,13 +59,19 @@ export class ServiceStore {
   private readonly withEndedTask = new Map<string, Instance>();
   private readonly versionRecords = new RecordDirectory<Version>(
     treePaths.serviceVersions,
-    (version) => ({ ...version, format: VERSION_FORMAT }),
-    fromStoredVersion,
+    // The hash is left out, because a guess of a variable's value could be tested against it.
+    ({ taskHash, ...version }) => this.deps.cipher.encrypt({ ...version, format: VERSION_FORMAT }),
+    (stored: Version) => fromStoredVersion(this.deps.cipher.decrypt(stored)),
   );
-  private readonly serviceRecords = new RecordDirectory<Service>(treePaths.services, (service) => ({
-    ...toStored(service),
-    deployments: service.deployments.map(toStored),
-  }));
+  private readonly serviceRecords = new RecordDirectory<Service>(
+    treePaths.services,
+    (service) =>
+      this.deps.cipher.encrypt({
+        ...toStored(service),
+        deployments: service.deployments.map(toStored),
+      }),
+    (stored: Service) => this.deps.cipher.decrypt(stored),
+  );
   private readonly instanceRecords = new RecordDirectory<Instance>(
     treePaths.serviceInstances,
     toStored,
@@ -136,6 +144,13 @@ export class ServiceStore {
       deferred,
       deletes: all.toReversed().flatMap((records) => records.takeChanges(acl)),
     };
+  }
+
+  encryptClearRecords(): void {
+    for (const version of this.listVersions())
+      if (hasPrivateFields(version) && measureEncrypted(version) <= this.deps.getRecordBytesMax())
+        this.versionRecords.put(getRecordName(version), version);
+    for (const service of this.services.values()) this.serviceRecords.put(service.name, service);
   }
 
   /** Throws NO_SERVICE. */

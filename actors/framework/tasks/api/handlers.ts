@@ -80,7 +80,7 @@ export function createTaskHandlers(
     const archived = health.findKeyRecord(request.idempotencyKey, owner);
     // The submission repeats one whose task has ended and moved to the history.
     if (archived !== undefined) {
-      validateRepeat(archived, submission);
+      validateRepeat(archived, submission, deps.cipher);
       return { taskId: archived.id, state: archived.state };
     }
     uses.requireUnusedKey(request.idempotencyKey, owner);

@@ -6,6 +6,7 @@
 
 import type { TreeReaderDeps } from '#actors/client/tree-reader.ts';
 import { type Caller, requireManagePermission } from '#actors/shared/auth/caller.ts';
+import type { RecordCipher } from '#actors/shared/auth/record-cipher.ts';
 import {
   countEntries,
   type Holder,
@@ -53,6 +54,7 @@ export interface CronSchedulerDeps extends TreeReaderDeps {
   readonly admission: Admission;
   /** Ignores a task that has ended. */
   readonly kill: (task: Task) => void;
+  readonly cipher: RecordCipher;
   readonly getServices: () => ScheduledServices;
 }
 
@@ -76,7 +78,7 @@ export class CronScheduler {
 
   constructor(deps: CronSchedulerDeps) {
     this.deps = deps;
-    this.store = new ScheduleStore(deps);
+    this.store = new ScheduleStore(deps, deps.cipher);
   }
 
   /**

@@ -3,6 +3,8 @@
 import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { RecordStore, ROOT } from '#actors/client/system/record-store.ts';
 import { TreeReader, type TreeReaderDeps } from '#actors/client/tree-reader.ts';
+import { hasPrivateFields } from '#actors/shared/auth/private-fields.ts';
+import { measureEncrypted, type RecordCipher } from '#actors/shared/auth/record-cipher.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { decodeStored } from '#protocol/core/checks.ts';
 import type { ScheduledJobTask, ScheduleView } from '#protocol/tasks/cron-api.ts';
@@ -59,13 +61,15 @@ export interface Schedule {
 
 export class ScheduleStore {
   private readonly reader: TreeReader;
+  private readonly cipher: RecordCipher;
   private readonly schedules = new Map<string, Schedule>();
   private readonly records = new RecordStore(treePaths.schedules);
   private readonly dirty = new Set<string>();
   /** The dirty schedules whose definition has changed too. */
   private readonly redefined = new Set<string>();
 
-  constructor(deps: TreeReaderDeps) {
+  constructor(deps: TreeReaderDeps, cipher: RecordCipher) {
+    this.cipher = cipher;
     this.reader = new TreeReader(deps);
   }
 
@@ -87,6 +91,15 @@ export class ScheduleStore {
   remove(name: string): void {
     this.schedules.delete(name);
     this.dirty.add(name);
+  }
+
+  encryptClearRecords(bytesMax: number): void {
+    for (const schedule of this.schedules.values())
+      if (
+        hasPrivateFields(schedule.definition) &&
+        measureEncrypted(schedule.definition) <= bytesMax
+      )
+        this.put(schedule);
   }
 
   /** Loads the schedules from the tree. Calls `done` once. */
@@ -117,7 +130,7 @@ export class ScheduleStore {
     const schedule = this.schedules.get(name);
     if (schedule === undefined)
       return [...records.buildDelete(`${name}/state`), ...records.buildDelete(name)];
-    if (this.redefined.has(name)) records.put(name, schedule.definition);
+    if (this.redefined.has(name)) records.put(name, this.cipher.encrypt(schedule.definition));
     records.put(`${name}/state`, schedule.progress);
     return records.takeChanges(acl).flat();
   }
@@ -128,7 +141,7 @@ export class ScheduleStore {
    */
   private load(name: string, data: Uint8Array | undefined, state: Uint8Array | undefined): void {
     try {
-      const definition = decodeStored<Definition>(data, storedSchedule);
+      const definition = this.cipher.decrypt(decodeStored<Definition>(data, storedSchedule));
       const progress = decodeStored<Progress>(state, storedProgress);
       const calendar = new Calendar(definition.schedule, definition.timeZone);
       this.schedules.set(name, { name, definition, calendar, progress });

@@ -4,6 +4,7 @@ import type { Caller } from '#actors/shared/auth/caller.ts';
 import { parseQualifiedName, qualifyName } from '#protocol/auth/owned-names.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { CronReplies, ScheduleView } from '#protocol/tasks/cron-api.ts';
+import { maskUrisOf } from '#protocol/tasks/spec/uris.ts';
 import { toPayloadView } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { mayControlTask, redactRequest } from '../queries/authorization.ts';
@@ -22,7 +23,8 @@ export function toScheduleView(
   const tasks = listScheduledTasks(definition);
   const { lastRun } = progress;
   const mayControl = tasks.every(({ request }) => mayControlTask(caller, { owner, request }));
-  const show = ({ request }: ScheduledTask) => (mayControl ? request : redactRequest(request));
+  const show = ({ request }: ScheduledTask) =>
+    mayControl ? maskUrisOf(request) : redactRequest(request);
   return {
     id: getPublicId(schedule, caller),
     name,

@@ -37,6 +37,8 @@ type Days = Map<number, Map<string, Usage>>;
 export class Accounting {
   numbersUpTo = 0;
   watermarks: readonly RequiredWatermark[] = [];
+  /** Whether no record has its variables in the clear any more (history-encryption.ts). */
+  isEncrypted = false;
   /** By owner: the highest number of an archived end. */
   readonly lastEnds = new LastEnds();
   private readonly days: Days = new Map();
@@ -45,7 +47,13 @@ export class Accounting {
 
   recover(reader: TreeReader): void {
     this.records.recover(reader, ROOT, (stored) => {
-      const { numbersUpTo, watermarks, lastEnds = [] } = stored as Record<string, unknown>;
+      const {
+        numbersUpTo,
+        watermarks,
+        lastEnds = [],
+        isEncrypted,
+      } = stored as Record<string, unknown>;
+      this.isEncrypted = isEncrypted === true;
       const watermark = record({ epoch: anyNumber, upTo: anyNumber, untilMs: anyNumber });
       this.watermarks = requireValid(watermarks, list(watermark)) as readonly RequiredWatermark[];
       this.numbersUpTo = requireValid(numbersUpTo, storedTaskNumber);
@@ -64,10 +72,10 @@ export class Accounting {
    */
   recordArchived(tasks: readonly Task[], acl: AclEntry[]): Write[] {
     for (const task of tasks) this.numbersUpTo = Math.max(this.numbersUpTo, getLastNumber(task));
-    const { numbersUpTo, watermarks, lastEnds } = this;
+    const { numbersUpTo, watermarks, lastEnds, isEncrypted } = this;
     for (const { owner, ends = [] } of tasks)
       for (const { number = 0 } of ends) lastEnds.raise(owner, number);
-    this.records.put(ROOT, { numbersUpTo, watermarks, lastEnds: [...lastEnds] });
+    this.records.put(ROOT, { numbersUpTo, watermarks, lastEnds: [...lastEnds], isEncrypted });
     for (const day of addUsage(this.days, tasks))
       this.records.put(String(day), Object.fromEntries(this.days.get(day)!));
     if (this.days.size > DAYS_KEPT) {

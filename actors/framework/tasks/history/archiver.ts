@@ -7,6 +7,8 @@
 import type { BundledDeps, WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { TreeReader } from '#actors/client/tree-reader.ts';
 import { getTrustedClock } from '#actors/core/retention-clock.ts';
+import type { TaskRecord } from '#actors/ports/history-store.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { UseReport } from '#protocol/tasks/in-use.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { MetricsCollector } from '../lifecycle/metrics.ts';
@@ -16,6 +18,7 @@ import type { Task } from '../model/task.ts';
 import { buildDeleteWrites, decodeTaskNode } from '../model/task-codec.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { Accounting, type RequiredWatermark } from './accounting.ts';
+import { encryptHistory } from './history-encryption.ts';
 import type { Retention } from './options.ts';
 import { toHistoryRecord } from './records.ts';
 import { getWatermark, type HistoryReplica } from './replica.ts';
@@ -57,6 +60,7 @@ export class Archiver {
   private nextAtMs = 0;
   private haveWatermarksChanged = false;
   private isDropDue = false;
+  private pagesToEncrypt: ReturnType<typeof encryptHistory> | undefined;
 
   constructor(deps: ArchiverDeps) {
     this.deps = deps;
@@ -67,6 +71,8 @@ export class Archiver {
     if (this.nowMs >= this.confirmAtMs) this.confirmUse();
     this.isDropDue = this.deps.replica.writeError !== undefined;
     if (this.batch === undefined && this.nowMs >= this.nextAtMs) this.startBatch();
+    const isEncryptionDue = this.deps.bundled.cipher.isEnabled && !this.accounting.isEncrypted;
+    if (this.batch === undefined && isEncryptionDue) this.encryptPage();
   }
 
   /** Takes a task that is about to run again out of the current batch, whose record would be stale. */
@@ -154,26 +160,52 @@ export class Archiver {
 
   private save(batch: Batch, payload: ReadonlyMap<Task, SealedPayload | undefined>): void {
     const { replica, bundled } = this.deps;
-    const { epoch } = bundled;
+    const { epoch, cipher } = bundled;
     const nowMs = getTrustedClock(bundled.ports).stampMs();
     const keptMs = replica.historyLimits.fullMs;
-    const { tasks } = batch;
-    const records = tasks.map((task) =>
-      toHistoryRecord(task, payload.get(task) ?? task.payload, {
-        epoch,
-        serial: ++this.serial,
-        nowMs,
-        keptMs,
-      }),
-    );
-    const watermark = { epoch, upTo: this.serial, untilMs: nowMs + keptMs };
-    const keysUpTo = tasks.some(hasUserKey) ? watermark.upTo : this.last.keysUpTo;
+    const records = batch.tasks.map((task) => {
+      const stamp = { epoch, serial: ++this.serial, nowMs, keptMs };
+      return toHistoryRecord(task, payload.get(task) ?? task.payload, stamp, cipher);
+    });
+    this.write(batch, records, nowMs, batch.tasks.some(hasUserKey));
+  }
+
+  /** Archives the next page of the records again that have their variables in the clear. */
+  private encryptPage(): void {
+    const { replica, bundled } = this.deps;
+    const isUnused = replica.status().watermarks.length + this.accounting.watermarks.length === 0;
+    if (!isUnused && (!replica.hasFetchedAll || replica.writeError !== undefined)) return;
+    this.pagesToEncrypt ??= encryptHistory(replica.store, bundled.cipher);
+    let page: TaskRecord[] | undefined;
+    try {
+      page = this.pagesToEncrypt.next().value;
+    } catch (error) {
+      if (!(error instanceof MesozooError)) throw error;
+      // The history cannot be read at the moment. A later tick begins again.
+      this.pagesToEncrypt = undefined;
+      return;
+    }
+    if (page === undefined) {
+      this.accounting.isEncrypted = true;
+      this.haveWatermarksChanged ||= !isUnused;
+    } else if (page.length > 0) {
+      const records = page.map((one) => ({ ...one, epoch: bundled.epoch, serial: ++this.serial }));
+      this.batch = { tasks: [], more: false };
+      this.write(this.batch, records, getTrustedClock(bundled.ports).stampMs(), true);
+    }
+  }
+
+  private write(batch: Batch, records: TaskRecord[], nowMs: number, hasKeys: boolean): void {
+    const { replica, bundled } = this.deps;
+    const untilMs = nowMs + replica.historyLimits.fullMs;
+    const watermark = { epoch: bundled.epoch, upTo: this.serial, untilMs };
+    const keysUpTo = hasKeys ? watermark.upTo : this.last.keysUpTo;
     this.confirmUse();
     replica.write(records, watermark, (failure) => {
       if (failure === undefined)
         batch.saved = { watermark: { ...watermark, keysUpTo }, atMs: this.nowMs };
       // Our disk has failed the write. The tasks stay in the tree, and a later tick tries again.
-      else this.batch = undefined;
+      else this.batch = this.pagesToEncrypt = undefined;
     });
   }
 

@@ -145,7 +145,7 @@ function hasLater(tables: Tables, record: HistoryRecord): boolean {
 function compact(record: TaskRecord): TaskRecord {
   try {
     const state = JSON.parse(record.body);
-    const { payload, directoryAgents, directoryMarker, ...task } = state.task;
+    const { payload, encrypted, directoryAgents, directoryMarker, ...task } = state.task;
     // Only these say which element a retry stands for, and so how its output file is named.
     const { MESOZOO_ARRAY_ID, MESOZOO_INDEX, MESOZOO_VALUE } = task.request?.env ?? {};
     if (task.request) task.request.env = { MESOZOO_ARRAY_ID, MESOZOO_INDEX, MESOZOO_VALUE };

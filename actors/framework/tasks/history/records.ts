@@ -1,6 +1,7 @@
 /** Converts tasks to history records. */
 
 import type { TaskRecord } from '#actors/ports/history-store.ts';
+import type { RecordCipher } from '#actors/shared/auth/record-cipher.ts';
 import { hashRequest, isUserKey } from '../model/identity.ts';
 import type { SealedPayload } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
@@ -18,13 +19,15 @@ export function toHistoryRecord(
   task: Task,
   payload: SealedPayload | undefined,
   { epoch, serial, nowMs, keptMs }: Record<'epoch' | 'serial' | 'nowMs' | 'keptMs', number>,
+  cipher: RecordCipher,
 ): TaskRecord {
   const key = task.request.idempotencyKey;
-  const body: TaskStateNode = { ...toStateNode(task), task: { ...toTaskNode(task), payload } };
+  const node = cipher.encrypt({ ...toTaskNode(task), payload });
+  const body: TaskStateNode = { ...toStateNode(task), task: node };
   return Object.assign(toColumns(task), {
     epoch,
     serial,
-    digest: key === undefined ? '' : hashRequest(task),
+    digest: key === undefined ? '' : cipher.keyDigest(hashRequest(task)),
     keyUntilMs: key === undefined ? 0 : nowMs + (isUserKey(key) ? keptMs : AUTOMATIC_KEY_MS),
     body: JSON.stringify(body),
   });

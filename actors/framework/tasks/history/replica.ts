@@ -95,6 +95,11 @@ export class HistoryReplica {
     return this.startedAtMs !== undefined && this.nowMs - this.startedAtMs >= PEER_DISCOVERY_MS;
   }
 
+  /** Whether no live peer has records that this replica lacks. */
+  get hasFetchedAll(): boolean {
+    return this.hasDiscoveredPeers && this.exchange.listUnfetched(this.peerStatuses()).length === 0;
+  }
+
   /** The reason why the replica cannot be written, if any. */
   get writeError(): string | undefined {
     const isHung = this.nowMs - (this.writes[0] ?? this.nowMs) > WRITE_TIMEOUT_MS;

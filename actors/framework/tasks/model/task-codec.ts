@@ -5,6 +5,7 @@
 
 import type { Write, WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import type { LaunchHost, LaunchRecord } from '#actors/client/system/launch-host.ts';
+import type { RecordCipher } from '#actors/shared/auth/record-cipher.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { decodeStored } from '#protocol/core/checks.ts';
 import { encodeRecord } from '#protocol/core/codec.ts';
@@ -181,7 +182,7 @@ export function decodeTaskState(state: Uint8Array): TaskStateNode {
   return decodeStored(state, storedTaskState);
 }
 
-/** Throws SyntaxError or BAD_REQUEST if the data is corrupt. */
+/** Leaves the variables encrypted. Throws as `decodeTaskState`. */
 export function decodeTaskNode(node: Uint8Array): TaskNode {
   return decodeStored(node, storedTask);
 }
@@ -255,12 +256,13 @@ export function buildWrites(
   op: 'create' | 'set' | undefined,
   acl: AclEntry[],
   encodeState: StateEncoder,
+  cipher: RecordCipher,
 ): WriteGroup {
   const writes: Write[] = [];
   const add = (isNew: boolean, path: string, data: Uint8Array) =>
     writes.push(isNew ? { op: 'create', path, data, acl } : { op: 'set', path, data });
   if (op !== undefined)
-    add(op === 'create', treePaths.task(task.id), encodeRecord(toTaskNode(task)));
+    add(op === 'create', treePaths.task(task.id), encodeRecord(cipher.encrypt(toTaskNode(task))));
   const state = encodeState(task);
   if (state === undefined) return writes;
   add(!task.hasStateZnode, treePaths.taskState(task.id), state);

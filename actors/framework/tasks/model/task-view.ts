@@ -1,5 +1,6 @@
 /** Builds the public view of a task. */
 
+import { maskUrisOf } from '#protocol/tasks/spec/uris.ts';
 import type { AttemptView, TaskView } from '#protocol/tasks/task-views.ts';
 import { toArrayView } from './array-progress.ts';
 import { toAttemptView } from './earlier-attempts.ts';
@@ -9,7 +10,8 @@ import { getHoldCause, getSubmittedTask, type Task } from './task.ts';
 
 /** Uses no spread, which makes building the object several times slower. */
 export function toTaskView(task: Task): TaskView {
-  const { chart, request } = task;
+  const { chart } = task;
+  const request = maskUrisOf(task.request);
   const { trace } = getSubmittedTask(task);
   const notification = chart.isFinal ? task.notification : ({ state: 'waiting' } as const);
   return {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { comparisons, type ListPosition } from '#actors/ports/history-store.ts';
+import { createCipher } from '#actors/testing/cipher.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { taskRequests } from '#protocol/tasks/task-api.ts';
@@ -101,7 +102,7 @@ function addHistory(taskStore: TaskStore, ids: string[], getNumber: (at: number)
     ...{ epoch: 1, serial: at, digest: '', keyUntilMs: 0, body: '' },
   }));
   history.write({ records, nowMs: 0, oldestMs: 0, bytesMax: 1e9 }, () => undefined);
-  taskStore.archived = new ArchivedTasks(history, () => undefined);
+  taskStore.archived = new ArchivedTasks(history, createCipher(), () => undefined);
   return records;
 }
 

@@ -6,6 +6,7 @@ import {
   parseQualifiedId,
   qualifyId,
 } from '#actors/ports/history-store.ts';
+import type { RecordCipher } from '#actors/shared/auth/record-cipher.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { getLastNumber, type Task } from '../model/task.ts';
@@ -22,14 +23,20 @@ export function toStoredId({ id, order }: Task): Pick<ListPosition, 'id' | 'numb
  */
 export class ArchivedTasks {
   readonly history: HistoryStore;
+  private readonly cipher: RecordCipher;
   private readonly getLive: (id: TaskId) => Task | undefined;
   /**
    * Caches recently read arrays: each element needs its array, whose values may take a megabyte.
    */
   private readonly arrays = new Map<TaskId, Task>();
 
-  constructor(history: HistoryStore, getLive: (id: TaskId) => Task | undefined) {
+  constructor(
+    history: HistoryStore,
+    cipher: RecordCipher,
+    getLive: (id: TaskId) => Task | undefined,
+  ) {
     this.history = history;
+    this.cipher = cipher;
     this.getLive = getLive;
   }
 
@@ -71,7 +78,7 @@ export class ArchivedTasks {
   }
 
   private restore(id: TaskId, state: TaskStateNode, isQualified: boolean): Task | undefined {
-    const node = state.task!;
+    const node = this.cipher.decrypt(state.task!);
     if (node.element === undefined) return restoreTask(id, node, state, undefined);
     const arrayId = node.element.array;
     const array = isQualified

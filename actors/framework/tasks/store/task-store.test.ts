@@ -1,6 +1,7 @@
 /** Tests the writes for the changes of one turn, and their order. */
 
 import { expect, test } from 'vitest';
+import { createCipher } from '#actors/testing/cipher.ts';
 import { encodeRecord } from '#protocol/core/codec.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { submitRequest } from '#protocol/tasks/task-request.ts';
@@ -31,7 +32,9 @@ function createTask(id: string, value: TaskPhase): Task {
 }
 
 function written(taskStore: TaskStore): string[] {
-  return [...taskStore.takeChanges([], (task) => encodeRecord(toStateNode(task)))].map((group) => {
+  return [
+    ...taskStore.takeChanges([], (task) => encodeRecord(toStateNode(task)), createCipher()),
+  ].map((group) => {
     const { op, path } = group[0]!;
     return `${op} ${path.replace('/state', '').split('/').at(-1)}`;
   });
@@ -60,7 +63,11 @@ test('an array does not count the elements that are created while its batch wait
   const request = submitRequest.parse({ name: 't', command: 'true', array: { indices: '1-9' } });
   const array = new ArrayProgress(request);
   taskStore.addNew({ ...createTask('array', 'queued'), request, array });
-  const batch = taskStore.takeChanges([], (task) => Uint8Array.of(task.array!.next));
+  const batch = taskStore.takeChanges(
+    [],
+    (task) => Uint8Array.of(task.array!.next),
+    createCipher(),
+  );
   array.next = 1;
   expect([...batch].flat().at(-1)).toMatchObject({ data: Uint8Array.of(0) });
 });
@@ -76,7 +83,9 @@ test('tasks that exchange their resources release them before either is launched
     task.chart = createTask(id, 'staging').chart;
     taskStore.writeLast(task);
   }
-  const writes = [...taskStore.takeChanges([], ({ chart }) => Buffer.from(chart.value))].flat();
+  const writes = [
+    ...taskStore.takeChanges([], ({ chart }) => Buffer.from(chart.value), createCipher()),
+  ].flat();
   const phases = ['queued', 'queued', 'staging', 'staging'];
   expect(writes).toMatchObject(phases.map((phase) => ({ data: Buffer.from(phase) })));
 });

@@ -5,6 +5,7 @@
 
 import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { type ListPosition, qualifyId } from '#actors/ports/history-store.ts';
+import type { RecordCipher } from '#actors/shared/auth/record-cipher.ts';
 import type { Holder } from '#actors/shared/auth/shared-limit.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
@@ -258,13 +259,17 @@ export class TaskStore {
   }
 
   /** Returns the pending changes as lazily encoded writes, one group per task. */
-  takeChanges(acl: AclEntry[], encodeState: StateEncoder): Iterable<WriteGroup> {
+  takeChanges(
+    acl: AclEntry[],
+    encodeState: StateEncoder,
+    cipher: RecordCipher,
+  ): Iterable<WriteGroup> {
     const changes = this.dirty;
     this.dirty = new Map();
     const puts = orderPuts(changes);
     for (const { task } of puts) for (const listener of this.writeListeners) listener(task);
     const encode = (task: Task, kind: Change) =>
-      buildWrites(task, operationsByChange[kind], acl, encodeState);
+      buildWrites(task, operationsByChange[kind], acl, encodeState, cipher);
     // Tasks are encoded only when their write is sent, which may be some turns later. An array
     // would then count elements that only the next batch creates or ends, so we encode arrays now.
     const arrays = new Map<Task, WriteGroup>();

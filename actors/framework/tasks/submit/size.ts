@@ -4,6 +4,7 @@
  * make the leader step down.
  */
 
+import { measureEncrypted } from '#actors/shared/auth/record-cipher.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { findPlaceholders } from '#protocol/tasks/arrays/array-values.ts';
@@ -16,7 +17,7 @@ export function validateSize(submission: Submission, bytesMax: number): void {
   const { request } = submission;
   // Inherited artifact locations count twice, because they are also stored in the growing state
   // znode.
-  const bytes = measureJson(submission) + measureJson(submission.artifacts ?? {});
+  const bytes = measureEncrypted(submission) + measureJson(submission.artifacts ?? {});
   if (bytes > bytesMax)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
@@ -32,7 +33,7 @@ export function validateSize(submission: Submission, bytesMax: number): void {
 
 /** Checks the tasks of a schedule, which share one znode. Throws PAYLOAD_TOO_LARGE. */
 export function validateJobSize(tasks: readonly object[], bytesMax: number): void {
-  const bytes = measureJson(tasks);
+  const bytes = measureEncrypted({ tasks });
   if (bytes > bytesMax)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',

@@ -6,6 +6,7 @@
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { Clock, Random } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
+import type { RecordCipher } from '#actors/shared/auth/record-cipher.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
@@ -108,12 +109,15 @@ export function submitTask(
 
 /**
  * Throws IDEMPOTENCY_CONFLICT unless the repeated request equals the one that first used the key.
+ * `cipher` is needed for a digest from the history.
  */
 export function validateRepeat(
   before: { readonly id: string; readonly digest: string },
   repeat: SealedRequest,
+  cipher?: RecordCipher,
 ): void {
-  if (before.digest === hashRequest(repeat)) return;
+  const digest = hashRequest(repeat);
+  if (before.digest === digest || before.digest === cipher?.keyDigest(digest)) return;
   throw new MesozooError(
     'IDEMPOTENCY_CONFLICT',
     `the idempotency key ${JSON.stringify(repeat.request.idempotencyKey)} was used for another request, task ${before.id}`,

@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '#actors/ports/actor.ts';
+import { measureEncrypted } from '#actors/shared/auth/record-cipher.ts';
 import { formatImageRefusal } from '#protocol/auth/image-permission.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -14,7 +15,7 @@ import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import { validateLimits } from '#protocol/tasks/spec/task-limits.ts';
 import type { LaunchLifecycle } from '../../launches/lifecycle.ts';
 import type { Framework } from '../../model/framework.ts';
-import { createAttemptId, encodeLaunch, type Launch } from '../../model/launch.ts';
+import { createAttemptId, type Launch, toLaunchNode } from '../../model/launch.ts';
 import { newLaunchChart } from '../../model/launch-chart.ts';
 import { listRemainingResources, type Offer } from '../../model/offer.ts';
 import type { OfferManager } from '../../offers/offer-manager.ts';
@@ -158,7 +159,7 @@ export class LaunchHandler {
         return { ...rejection, message: `${which}: ${rejection.message}` };
       }
       created.push(launch);
-      bytes += encodeLaunch(launch).length;
+      bytes += measureEncrypted(toLaunchNode(launch));
     }
     if (bytes > LAUNCH_BYTES_MAX) {
       undo();

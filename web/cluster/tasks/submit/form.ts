@@ -118,7 +118,7 @@ export const advancedFields: readonly Field[] = [
   {
     path: 'env',
     label: 'Environment',
-    hint: 'NAME=VALUE, one per line. Stored unencrypted: use submit --secret for secrets',
+    hint: 'NAME=VALUE, one per line. Shown to the task’s managers: use submit --secret for secrets',
     kind: 'lines',
 
     read: (text) => {
