@@ -34,7 +34,7 @@ test.each(['goes on', 'fails'])('finalizing encrypts all, if the leader %s', (ou
   const held = cluster.submit({ ...fields, name: 'held', held: true });
   cluster.ask('cron.add', { schedule: '0 0 1 1 *', task: { ...fields, name: 'yearly' } });
   for (const TOKEN of ['CANARY before', 'CANARY'])
-    cluster.ask('service.apply', { services: [{ ...fields, name: 'web', env: { TOKEN } }] });
+    cluster.ask('service.apply', { ...fields, name: 'web', env: { TOKEN } });
   cluster.run(10_000);
   const listLeaks = () => [
     ...[...cluster.coord.nodes]

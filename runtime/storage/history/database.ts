@@ -55,9 +55,10 @@ export class HistoryDatabase {
       const format = connection.readNumber('PRAGMA user_version');
       if (format === 0) connection.exec('PRAGMA auto_vacuum = FULL');
       else assertFormat('history', format, file);
+      // `secure_delete` overwrites a replaced record, which may have had variables in the clear.
       connection.exec(`
         PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA temp_store = MEMORY;
-        PRAGMA journal_size_limit = ${16 * 1024 * 1024};`);
+        PRAGMA secure_delete = FAST; PRAGMA journal_size_limit = ${16 * 1024 * 1024};`);
       if (format === 0) connection.exec(SCHEMA);
       for (const schema of [CHECKSUM_SCHEMA, ENDS_SCHEMA, COMPACTED_SCHEMA])
         connection.exec(schema);
