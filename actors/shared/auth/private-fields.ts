@@ -9,8 +9,11 @@ import { maskUris, type RequestedUri } from '#protocol/tasks/spec/uris.ts';
 /** A field's path from the record, and its value. */
 export type PrivateField = readonly [path: readonly string[], value: unknown];
 
-/** The cluster sets these itself. A compacted record of the history still needs the first three. */
-const PUBLIC_VARIABLE = /^MESOZOO_(ARRAY_ID|INDEX|VALUE|TASK_NUMBER|ELEMENT_NUMBER)$/;
+/**
+ * The cluster sets these itself. The compaction of the history reads the first three without a key,
+ * and a restore the name of the service.
+ */
+const PUBLIC_VARIABLE = /^MESOZOO_(ARRAY_ID|INDEX|VALUE|SERVICE|TASK_NUMBER|ELEMENT_NUMBER)$/;
 const PRIVATE_CHANGE = /^(env|uris|container)\b/;
 
 /** By field name. Each returns the part that may be stored as it is: the same object, if that is all. */

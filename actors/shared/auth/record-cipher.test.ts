@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import { createCipher } from '../../testing/cipher.ts';
 import { measureEncrypted, RecordCipher } from './record-cipher.ts';
 import { Seal } from './seal.ts';
@@ -28,6 +29,11 @@ test.each(Object.entries(records))('%s is stored encrypted, and read back', (_, 
 test('a record without private fields is stored as it is', () => {
   const record = { env: { MESOZOO_INDEX: '1' }, labels: { env: 'test' }, uris: ['https://a/b@c'] };
   expect(createCipher().encrypt(record)).toBe(record);
+});
+
+test('the task of a service is recognized without the key', () => {
+  const request = { env: { A: 'CANARY', MESOZOO_SERVICE: 'web' }, labels: { service: 'web' } };
+  expect(findServiceName(createCipher().encrypt(request) as never)).toBe('web');
 });
 
 test('nothing is encrypted while release 1.4 may have to read it', () => {

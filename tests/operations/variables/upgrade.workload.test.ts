@@ -16,6 +16,8 @@ test('release 1.4 can read variables until the finalization encrypts them', asyn
   const options = `--cpus 0.1 -e WORD=${CANARY}`;
   const submit = (name: string, more = '') =>
     `mesozoo submit ${more} --name ${name} ${options} -- '${CHECK}'`;
+  // Without `.mesozoo`, a package that runs as root would keep its data in /var/lib.
+  await run('mkdir .mesozoo');
   await runPrevious(`${UP}
     ${submit('archived')}
     ${submit('old', '-d --hold')}
