@@ -17,6 +17,7 @@ import { Lifecycle } from '../core/lifecycle.ts';
 import { msUntilAlignedTick, SLOW_COALESCING_PERIOD_MS } from '../core/timer-coalescing.ts';
 import type { Actor, Http, Ports, Storage } from '../ports/actor.ts';
 import type { MetricFamily } from '../shared/prometheus.ts';
+import { QuorumAlert } from './alerts/quorum-alert.ts';
 import { MasterHttpServer } from './api/http/server.ts';
 import { SecretReplica } from './auth/secrets/replica.ts';
 import { encodeMasterInfo } from './config/master-info.ts';
@@ -42,6 +43,7 @@ export class MasterActor implements Actor, LeadershipOwner {
   private readonly client: SessionClient;
   private readonly secrets: SecretReplica;
   private readonly submissions: SubmissionListener;
+  private readonly quorumAlert: QuorumAlert;
   private readonly tickMs: number;
   private readonly shutdownTimeoutMs: number;
   /** Until this monotonic time, we join the election only if another candidate exists. */
@@ -81,6 +83,7 @@ export class MasterActor implements Actor, LeadershipOwner {
       inspectionId: masterId,
     });
     this.submissions = new SubmissionListener(this.ports, options, this.client);
+    this.quorumAlert = new QuorumAlert(this.ports, this.client, options);
     this.client.onState((state) => {
       if (state === 'connected') this.trySend({ type: 'SESSION_CONNECTED' });
       if (state === 'expired') this.trySend({ type: 'SESSION_EXPIRED' });
@@ -89,6 +92,7 @@ export class MasterActor implements Actor, LeadershipOwner {
 
   start(): void {
     this.secrets.start();
+    this.quorumAlert.start();
     this.lifecycle = new Lifecycle(
       masterMachine.provide({
         actions: {
@@ -290,6 +294,7 @@ export class MasterActor implements Actor, LeadershipOwner {
     awaitSystemTree(this.client, this.ports, isCurrent, () => {
       this.httpServer?.followLeader(this.client);
       this.submissions.beginSession();
+      this.quorumAlert.beginSession();
       this.warmStandby = new WarmStandby(this.ports, this.client, this.options);
       awaitOtherCandidate(
         this.client,

@@ -1,19 +1,22 @@
 /** Outgoing HTTP requests, of which only the outcome matters. */
 export interface HttpClient {
-  /**
-   * Sends a POST with the JSON text `body`, or a GET if there is none. Calls `done` once, within
-   * `timeoutMs`: without a failure for a 2xx status, and otherwise with a cause such as
-   * "HTTP status 404" or "ECONNREFUSED". The cause contains no part of the URL or of the response,
-   * because every user may read it.
-   */
-  send(request: HttpClientRequest, done: (failure?: string) => void): void;
+  /** Sends a POST, or a GET if there is no body. Calls `done` once, within `timeoutMs`. */
+  send(request: HttpClientRequest, done: (outcome: HttpOutcome) => void): void;
 }
 
 export interface HttpClientRequest {
   readonly url: string;
-  readonly body: string | undefined;
+  readonly body?: string | undefined;
+  /** Default: `application/json`. */
+  readonly contentType?: string | undefined;
   readonly timeoutMs: number;
 }
+
+export type HttpOutcome =
+  /** `bodyStart` has at least the first 256 bytes of the response, if those arrive in time. */
+  | { readonly status: number; readonly bodyStart: string }
+  /** A cause such as "ECONNREFUSED". It has no part of the URL, because every user may read it. */
+  | { readonly error: string };
 
 /** Returns a client that passes each outcome to `deliver`, which may delay or drop it. */
 export function wrapHttpClient(
@@ -21,6 +24,6 @@ export function wrapHttpClient(
   deliver: (call: () => void) => void,
 ): HttpClient {
   return {
-    send: (request, done) => client.send(request, (failure) => deliver(() => done(failure))),
+    send: (request, done) => client.send(request, (outcome) => deliver(() => done(outcome))),
   };
 }

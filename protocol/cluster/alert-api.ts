@@ -6,14 +6,27 @@ import { type Problem, type ProblemCode, problemCodes } from './problems.ts';
 export const receiverNames = ['webhook', 'heartbeat'] as const;
 export type ReceiverName = (typeof receiverNames)[number];
 
+export const webhookFormats = [
+  'json',
+  'slack',
+  'mattermost',
+  'discord',
+  'google-chat',
+  'teams',
+  'ntfy',
+] as const;
+export type WebhookFormat = (typeof webhookFormats)[number];
+
 /** No reply has any part of the URL: with some services, even the host's name is the secret. */
 export interface ReceiverView {
   readonly isSet: boolean;
   /** Why the last request has failed. Absent if it has succeeded, or if none was sent yet. */
   readonly failure?: string | undefined;
+  /** What to do about the failure. */
+  readonly remedy?: string | undefined;
 }
 
-/** The JSON body that the webhook receives. Apply `raised` first: a problem can be in both. */
+/** The body of a post in the format `json`. Apply `raised` first: a problem can be in both. */
 export interface WebhookPost {
   readonly text: string;
   readonly cluster: string;
@@ -57,7 +70,19 @@ export const alertEndpoints = {
   }),
   'alert.set': defineEndpoint({
     description: 'Sets or removes the URL of the webhook or the heartbeat.',
-    request: z.strictObject({ receiver, url: url.nullable().describe('Null removes the URL.') }),
+    request: z
+      .strictObject({
+        receiver,
+        url: url.nullable().describe('Null removes the URL.'),
+        format: z
+          .enum(webhookFormats)
+          .optional()
+          .describe("The format of the webhook's posts. By default, the URL decides."),
+      })
+      .refine(
+        (one) => one.format === undefined || (one.receiver === 'webhook' && one.url !== null),
+        'only a URL of the webhook has a format',
+      ),
     reply: replyType<ReceiverView>(),
     permission: 'operator',
     audit: ({ receiver, url }) => auditSettings({ receiver, removed: url === null }),

@@ -4,7 +4,7 @@ import { isMuted, type Problem } from '#protocol/cluster/problems.ts';
 import { parseRequest } from '#protocol/core/validation.ts';
 import { masterEndpoints } from '#protocol/nats/endpoints.ts';
 import { SeededRandom } from '#simulation/core/random.ts';
-import type { HttpClient } from '../../ports/http-client.ts';
+import type { HttpClient, HttpClientRequest, HttpOutcome } from '../../ports/http-client.ts';
 import { Seal } from '../../shared/auth/seal.ts';
 import { toDeferred } from '../../shared/scheduler/handlers.ts';
 import { FakeClock } from '../../testing/fake-clock.ts';
@@ -14,6 +14,7 @@ import { ProblemRegistry } from '../problems/registry.ts';
 import { Alerts } from './alerts.ts';
 
 const URL = 'https://chat.example/hooks/TOKEN';
+const reply = (status: number, bodyStart = '') => ({ status, bodyStart });
 
 /** Successive leaders with one tree, and the receivers of their requests. */
 class Fixture {
@@ -23,7 +24,9 @@ class Fixture {
   posts: WebhookPost[] = [];
   heartbeats = 0;
   writes = 0;
-  failures: { webhook?: string; heartbeat?: string } = {};
+  requests: HttpClientRequest[] = [];
+  failures: { webhook?: HttpOutcome; heartbeat?: HttpOutcome } = {};
+  answer = (_request: HttpClientRequest): HttpOutcome => reply(200);
   responseMs = 100;
   isReachable = true;
   canCommit = true;
@@ -32,11 +35,14 @@ class Fixture {
   private effects: (() => void)[] = [];
 
   private readonly httpClient: HttpClient = {
-    send: ({ body }, done) => {
-      const failure = this.failures[body ? 'webhook' : 'heartbeat'];
-      if (!failure && body) this.posts.push(JSON.parse(body));
-      if (!failure && !body) this.heartbeats += 1;
-      this.clock.after(this.responseMs, () => done(failure));
+    send: (request, done) => {
+      const { body } = request;
+      const outcome = this.failures[body ? 'webhook' : 'heartbeat'] ?? this.answer(request);
+      const isAccepted = 'status' in outcome && outcome.status === 200;
+      if (isAccepted && body) this.requests.push(request);
+      if (isAccepted && body?.startsWith('{')) this.posts.push(JSON.parse(body));
+      if (isAccepted && !body) this.heartbeats += 1;
+      this.clock.after(this.responseMs, () => done(outcome));
     },
   };
 
@@ -112,6 +118,7 @@ beforeEach(() => {
   world.call('alert.set', { receiver: 'heartbeat', url: URL });
   world.run(56);
   world.posts = [];
+  world.requests = [];
   world.heartbeats = 0;
   world.writes = 0;
 });
@@ -164,7 +171,7 @@ describe('the webhook', () => {
     expect(world.posts.map(({ raised, resolved }) => raised.length - resolved.length)).toEqual([
       100, 100, 50, -100, -100, -50,
     ]);
-    for (const { text } of world.posts) expect(text.length).toBeLessThan(4000);
+    for (const { text } of world.posts) expect(text.length).toBeLessThanOrEqual(2000);
   });
 
   test("gets a text in which one user's flood hides neither another user nor a host", () => {
@@ -184,7 +191,7 @@ describe('the webhook', () => {
   });
 
   test('gets what came and went while it was away, and is a problem meanwhile', () => {
-    world.failures.webhook = 'ECONNREFUSED';
+    world.failures.webhook = { error: 'ECONNREFUSED' };
     world.run(60, [disk('a')]);
     world.run(60, []);
     world.elect();
@@ -196,7 +203,7 @@ describe('the webhook', () => {
   });
 
   test('that is away leaves a bounded number of records, with the most severe', () => {
-    world.failures.webhook = 'ECONNREFUSED';
+    world.failures.webhook = { error: 'ECONNREFUSED' };
     world.run(
       30,
       disks(300).map((one) => ({ ...one, severity: 'warning' })),
@@ -208,7 +215,7 @@ describe('the webhook', () => {
   });
 
   test('that is wrong is a problem on a healthy cluster too, until it is removed', () => {
-    world.failures.webhook = 'HTTP status 404';
+    world.failures.webhook = reply(404);
     world.call('alert.set', { receiver: 'webhook', url: `${URL}2` });
     world.run(10);
     expect(world.registry.list()[0]!.message).toContain('HTTP status 404');
@@ -230,6 +237,121 @@ describe('the webhook', () => {
     }
     expect(world.changes).toEqual(['+a', '+a', '+a']);
   });
+});
+
+describe('a chat', () => {
+  const readText = (body: string) => JSON.parse(body).text;
+  const hasOnly = (body: string, ...keys: string[]) =>
+    Object.keys(JSON.parse(body)).join() === keys.join();
+  /** Each returns the text that the chat would show, if it takes the request. */
+  const chats: [string, string, (body: string, request: HttpClientRequest) => unknown][] = [
+    ['slack', 'https://hooks.slack.com/services/T0/B0/TOKEN', readText],
+    ['slack', 'https://discord.com/api/webhooks/1/TOKEN/slack', readText],
+    ['mattermost', `https://chat.example/hooks/${'a1'.repeat(13)}`, readText],
+    [
+      'discord',
+      'https://discord.com/api/webhooks/1/TOKEN?thread_id=2',
+      (body, { url }) => /[?&]wait=true$/.test(url) && JSON.parse(body).content,
+    ],
+    [
+      'google-chat',
+      'https://chat.googleapis.com/v1/spaces/AAA/messages?key=K&token=T%3D',
+      (body) => hasOnly(body, 'text') && readText(body),
+    ],
+    [
+      'teams',
+      'https://a.b.environment.api.powerplatform.com:443/powerautomate/automations/direct/workflows/1f/triggers/manual/paths/invoke?sig=S',
+      (body) => {
+        const [{ contentType, content }] = JSON.parse(body).attachments;
+        const lines = content.body.map(({ text }: { text: string }) => text);
+        return contentType === 'application/vnd.microsoft.card.adaptive' && lines.join('\n');
+      },
+    ],
+    [
+      'ntfy',
+      'https://ntfy.sh/topic',
+      (body, { contentType }) => contentType?.startsWith('text/plain') && body,
+    ],
+  ];
+  const long = (count: number) =>
+    disks(count).map((one) => ({ ...one, message: `${one.object}: <!all> ${'語'.repeat(150)}` }));
+
+  test.each(chats)('gets every problem once as %s, at %s or by the option', (format, url, read) => {
+    for (const request of [{ url }, { url: URL, format }]) {
+      world.call('alert.set', { receiver: 'webhook', ...request });
+      world.elect();
+      world.requests = [];
+      world.run(300, long(30));
+      const texts = world.requests.map((one) => String(read(one.body!, one)));
+      expect(
+        texts
+          .join()
+          .match(/\bn\d+(?=:)/g)!
+          .sort(),
+      ).toEqual(
+        disks(30)
+          .map(({ object }) => object)
+          .sort(),
+      );
+      expect(texts.join()).not.toContain('<!all>');
+      expect(Math.max(...texts.map((text) => Buffer.byteLength(text)))).toBeLessThanOrEqual(2000);
+    }
+  });
+
+  test.each([4096, 900])('that takes %i bytes gets every problem and its end', (bytesMax) => {
+    world.answer = ({ body = '' }) => reply(Buffer.byteLength(body) > bytesMax ? 413 : 200);
+    world.run(600, long(8));
+    world.run(600, []);
+    const text = world.requests.map(({ body }) => body).join();
+    for (const { object } of disks(8)) {
+      expect(text).toContain(`DISK_FILLING (degraded): ${object}: `);
+      expect(text).toContain(`Resolved: DISK_FILLING ${object}`);
+    }
+    expect(world.registry.list()).toEqual([]);
+  });
+
+  test('that takes not even one line gets the number of the problems', () => {
+    world.answer = ({ body = '' }) => reply(body.length > 150 ? 400 : 200);
+    world.run(200, long(8));
+    expect(world.posts[0]).toEqual({ text: expect.stringMatching(/Open problems: [89]\./) });
+  });
+
+  test('gets all fields again once its changes are delivered, and always with a written format', () => {
+    world.answer = ({ body = '' }) => reply(body.length > 150 ? 400 : 200);
+    world.run(200, long(8));
+    world.answer = () => reply(200);
+    world.run(300, [...long(8), disk('a')]);
+    expect(world.posts.at(-1)).toMatchObject({ raised: [{ object: 'a' }] });
+    world.call('alert.set', { receiver: 'webhook', url: URL, format: 'json' });
+    world.answer = ({ body }) => reply(body?.includes('"raised"') ? 400 : 200);
+    world.posts = [];
+    world.run(600);
+    expect(world.posts).toEqual([]);
+  });
+
+  test('that refuses the waiting changes fails a test too', () => {
+    world.answer = ({ body }) => reply(body?.includes('DISK_FILLING') ? 403 : 200);
+    world.run(60, [disk('a')]);
+    expect(world.call('alert.test', { receiver: 'webhook' })).toHaveProperty('failure');
+    expect(world.registry.list().map(({ code }) => code)).toContain('WEBHOOK_FAILING');
+  });
+});
+
+test.each([
+  [reply(200, 'OK (not found)'), /no such check/, /check the URL/],
+  [reply(200, 'OK (rate limited)'), /rate limited/, /^wait/],
+  [reply(200, '{"ok":false,"msg":"TOKEN"}'), /with an error$/, /check the URL/],
+  [reply(200, 'Microsoft Teams endpoint returned HTTP error 429 with'), /429$/, /^wait/],
+  [reply(302), /302$/, /redirects/],
+  [reply(400), /400$/, /--format/],
+  [{ error: 'ENOTFOUND' }, /ENOTFOUND/, /can reach it/],
+])('a test that gets %j fails, with its own advice', (outcome, failure, remedy) => {
+  world.failures = { webhook: outcome, heartbeat: outcome };
+  for (const receiver of ['webhook', 'heartbeat'])
+    expect(world.call('alert.test', { receiver })).toMatchObject({
+      failure: expect.stringMatching(failure),
+      remedy: expect.stringMatching(remedy),
+    });
 });
 
 describe('a new leader', () => {
@@ -325,7 +447,7 @@ describe('the heartbeat', () => {
   });
 
   test('stops when the webhook has failed for an hour, unless that is muted', () => {
-    world.failures.webhook = 'HTTP status 410';
+    world.failures.webhook = reply(410);
     world.run(4200, [disk('a')]);
     expect(world.heartbeats).toBe(61);
     world.call('alert.mute', { code: 'WEBHOOK_FAILING', seconds: 600 });
@@ -334,7 +456,7 @@ describe('the heartbeat', () => {
   });
 
   test('that fails is posted, and so is its recovery', () => {
-    world.failures.heartbeat = 'ENOTFOUND';
+    world.failures.heartbeat = { error: 'ENOTFOUND' };
     world.run(100);
     world.failures = {};
     world.run(100);

@@ -8,6 +8,7 @@ import {
   type ReceiverName,
   type ReceiverView,
   receiverNames,
+  type WebhookFormat,
 } from '#protocol/cluster/alert-api.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -21,19 +22,16 @@ import type { EndpointHandlers, EndpointsIn } from '../../shared/scheduler/handl
 import type { ProblemRegistry } from '../problems/registry.ts';
 import type { LeaderStatus } from '../state/leader-status.ts';
 import { CHECK_INTERVAL_MS } from './damper.ts';
-import { encodePost } from './post.ts';
+import { covers, Mutes, type Selector } from './mutes.ts';
+import type { PostContent } from './post.ts';
 import { Receiver, type ReceiverDeps, receiverRecord } from './receiver.ts';
-import { CHANGES_MAX, type ProblemRecord, ProblemTracker } from './tracker.ts';
+import { type ProblemRecord, ProblemTracker } from './tracker.ts';
 
 /** The time in which all hosts that are up have reported to a new leader. */
 const SETTLE_MS = 45_000;
 /** After the webhook has failed for this long, the heartbeat stops. */
 const WEBHOOK_OUTAGE_MS_MAX = 3_600_000;
 const MUTES_MAX = 200;
-/** By this much, our clock may be behind the one by which a mute was set. */
-const MUTE_SKEW_MS = 86_400_000;
-
-type Selector = Pick<Mute, 'code' | 'object'>;
 
 export interface AlertsDeps extends Omit<ReceiverDeps, 'records'> {
   readonly random: Random;
@@ -45,10 +43,9 @@ export interface AlertsDeps extends Omit<ReceiverDeps, 'records'> {
 export class Alerts {
   private readonly deps: AlertsDeps;
   private readonly records = new RecordStore(treePaths.alerts);
-  private readonly tracker = new ProblemTracker((one) => this.getMutedUntilMs(one) !== undefined);
+  private readonly tracker = new ProblemTracker((one) => this.mutes.findEndMs(one) !== undefined);
   private readonly receivers = new Map<ReceiverName, Receiver>();
-  /** Includes those that have expired since the last change. */
-  private mutes: readonly Mute[] = [];
+  private readonly mutes: Mutes;
   /** The monotonic time of the last check, in units of `CHECK_INTERVAL_MS`. */
   private checkedInterval: number | undefined;
   /** These two grow with each check, and so leave out the time in which the leader was cut off. */
@@ -59,9 +56,9 @@ export class Alerts {
     'alert.get': () => ({
       webhook: this.getView('webhook'),
       heartbeat: this.getView('heartbeat'),
-      mutes: this.listMutes(),
+      mutes: this.mutes.list(),
     }),
-    'alert.set': ({ receiver, url }) => this.setUrl(receiver, url),
+    'alert.set': ({ receiver, url, format }) => this.setUrl(receiver, url, format),
     'alert.test': { handle: ({ receiver }, { respond }) => this.test(receiver, respond) },
     'alert.mute': ({ seconds, ...selector }) => this.mute(selector, seconds),
     'alert.unmute': (selector) => this.unmute(selector),
@@ -69,17 +66,18 @@ export class Alerts {
 
   constructor(deps: AlertsDeps) {
     this.deps = deps;
+    this.mutes = new Mutes(deps.clock);
     deps.problems.add(() => this.listProblems());
     deps.problems.annotate = (problem) => ({
       ...this.addSince(problem),
-      mutedUntilMs: this.getMutedUntilMs(problem),
+      mutedUntilMs: this.mutes.findEndMs(problem),
     });
   }
 
   recover(reader: RecordReader): void {
     this.tracker.recover(reader);
     this.records.recoverAll(reader, (name: ReceiverName | 'mutes', stored) => {
-      if (name === 'mutes') this.mutes = muteRecord.array().parse(stored);
+      if (name === 'mutes') this.mutes.load(muteRecord.array().parse(stored));
       else if (receiverNames.includes(name)) this.addReceiver(name, stored);
     });
   }
@@ -111,22 +109,24 @@ export class Alerts {
     if (webhook === undefined) this.tracker.acknowledge(changes);
     // A URL that is new or has failed gets a post even without a change. Otherwise a wrong one would
     // go unnoticed until it is needed, and a repaired one would remain a problem.
-    else if (webhook.isIdle && (changes.length > 0 || !webhook.isWorking)) {
-      const batch = changes.slice(0, CHANGES_MAX);
-      webhook.deliver(this.buildPost(batch), () => this.tracker.acknowledge(batch));
-    }
+    else if (webhook.isIdle && (changes.length > 0 || !webhook.isWorking))
+      webhook.deliver(this.describe(changes), this.createAcknowledger(changes));
   }
 
-  private buildPost(changes: readonly ProblemRecord[]): string {
-    const { tracker } = this;
-    const select = (isSelected: (record: ProblemRecord) => boolean) =>
-      changes.filter(isSelected).map((record) => tracker.describe(record));
-    return encodePost({
+  private describe(changes: readonly ProblemRecord[]): PostContent {
+    return {
       cluster: this.deps.cluster,
-      raised: select(({ state, isPosted }) => state === 'raised' || !isPosted),
-      resolved: select(({ state }) => state === 'resolved'),
-      problems: tracker.listRaised(),
-    });
+      changes: changes.map((record) => ({
+        problem: this.tracker.describe(record),
+        isRaised: record.state === 'raised' || !record.isPosted,
+        isResolved: record.state === 'resolved',
+      })),
+      problems: this.tracker.listRaised(),
+    };
+  }
+
+  private createAcknowledger(changes: readonly ProblemRecord[]): (count: number) => void {
+    return (count) => this.tracker.acknowledge(changes.slice(0, count));
   }
 
   /**
@@ -136,7 +136,7 @@ export class Alerts {
    */
   private sendHeartbeat(present: readonly Problem[], isSettled: boolean): void {
     const failing = present.find(({ code }) => code === 'WEBHOOK_FAILING');
-    const isOutage = failing !== undefined && this.getMutedUntilMs(failing) === undefined;
+    const isOutage = failing !== undefined && this.mutes.findEndMs(failing) === undefined;
     this.webhookOutageMs = isOutage ? this.webhookOutageMs + CHECK_INTERVAL_MS : 0;
     const heartbeat = this.receivers.get('heartbeat');
     if (!heartbeat?.isIdle || present.some(({ severity }) => severity === 'unavailable')) return;
@@ -153,7 +153,7 @@ export class Alerts {
         severity: 'warning',
         object: 'cluster',
         message: `the leading master's requests to the ${name} URL fail (${view.failure})${stopsHeartbeat ? ', which stops the heartbeat after an hour' : ''}`,
-        remedy: `check the receiver, or as an operator run "mesozoo status ${name} URL --test"`,
+        remedy: `${view.remedy ?? 'check the receiver'}; an operator can try it with "mesozoo status ${name} --test"`,
       };
     }
   }
@@ -166,13 +166,14 @@ export class Alerts {
     return this.receivers.get(name)?.view ?? { isSet: false };
   }
 
-  private setUrl(name: ReceiverName, url: string | null): ReceiverView {
+  private setUrl(name: ReceiverName, url: string | null, format?: WebhookFormat): ReceiverView {
     const previous = this.receivers.get(name);
-    if (previous?.url === url) return previous.view;
+    if (previous?.url === url && previous.writtenFormat === format) return previous.view;
     previous?.remove();
     this.receivers.delete(name);
     if (url !== null) {
-      const sealedUrl = this.deps.seal.seal({ variables: { url }, files: [] }, this.deps.random);
+      const variables = { url, ...(format && { format }) };
+      const sealedUrl = this.deps.seal.seal({ variables, files: [] }, this.deps.random);
       const record = { sealedUrl, isWorking: false };
       this.records.put(name, record);
       this.addReceiver(name, record);
@@ -193,26 +194,19 @@ export class Alerts {
         'BAD_REQUEST',
         `the ${name} has no URL: run "mesozoo status ${name} URL"`,
       );
-    const body = name === 'webhook' ? this.buildPost([]) : undefined;
-    receiver.request(body, (failure) => respond({ isSet: true, failure }));
-  }
-
-  private listMutes(): Mute[] {
-    const nowMs = this.deps.clock.wallMs();
-    // A mute that was set while the clock was years ahead must not last for those years.
-    return this.mutes.filter(
-      ({ fromMs, untilMs }) => fromMs - MUTE_SKEW_MS < nowMs && nowMs < untilMs,
+    // A small test must not end the warning while the waiting changes are still refused.
+    const isRetry = name === 'webhook' && receiver.view.failure !== undefined;
+    const changes = isRetry ? this.tracker.listChanges() : [];
+    receiver.request(
+      name === 'webhook' ? this.describe(changes) : undefined,
+      this.createAcknowledger(changes),
+      (failure) => respond({ isSet: true, failure: failure?.cause, remedy: failure?.remedy }),
     );
-  }
-
-  private getMutedUntilMs(problem: Problem): number | undefined {
-    const mutes = this.listMutes().filter((mute) => covers(mute, problem));
-    return mutes.length === 0 ? undefined : Math.max(...mutes.map(({ untilMs }) => untilMs));
   }
 
   private mute({ code, object }: Selector, seconds: number): Mute & { matches: number } {
     const { clock, problems } = this.deps;
-    const others = this.listMutes().filter((one) => one.code !== code || one.object !== object);
+    const others = this.mutes.list().filter((one) => one.code !== code || one.object !== object);
     if (others.length >= MUTES_MAX)
       throw new MesozooError(
         'BAD_REQUEST',
@@ -220,19 +214,19 @@ export class Alerts {
       );
     const fromMs = clock.wallMs();
     const mute = { code, object, fromMs, untilMs: Math.round(fromMs + seconds * 1000) };
-    this.mutes = [...others, mute];
-    this.records.put('mutes', this.mutes);
+    this.storeMutes([...others, mute]);
     return { ...mute, matches: problems.listAll().filter((one) => covers(mute, one)).length };
   }
 
   private unmute(selector: Selector): { removed: number } {
-    const before = this.listMutes();
-    this.mutes = before.filter((mute) => !covers(selector, mute));
-    this.records.put('mutes', this.mutes);
-    return { removed: before.length - this.mutes.length };
+    const before = this.mutes.list();
+    const others = before.filter((mute) => !covers(selector, mute));
+    this.storeMutes(others);
+    return { removed: before.length - others.length };
   }
-}
 
-function covers({ code, object }: Selector, other: Selector): boolean {
-  return code === other.code && (object === undefined || object === other.object);
+  private storeMutes(mutes: readonly Mute[]): void {
+    this.mutes.load(mutes);
+    this.records.put('mutes', mutes);
+  }
 }

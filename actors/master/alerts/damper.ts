@@ -4,7 +4,7 @@
  */
 
 export const CHECK_INTERVAL_MS = 5_000;
-const LASTING_MS = 20_000;
+export const LASTING_MS = 20_000;
 /** A problem that never lasts is raised at this appearance. */
 const FLAPPING_APPEARANCES = 5;
 /** Each time that a problem is raised again, its end must last this many times as long. */

@@ -1,49 +1,120 @@
-/** Builds the body of a post to the webhook. */
-import type { WebhookPost } from '#protocol/cluster/alert-api.ts';
+/** Builds the body of a post to the webhook, within the size that its receiver takes. */
+import type { WebhookFormat, WebhookPost } from '#protocol/cluster/alert-api.ts';
 import { formatProblem, type Problem } from '#protocol/cluster/problems.ts';
+import { type ChatFormat, encodeForChat, escapeLine } from './post-formats.ts';
 import { CHANGES_MAX } from './tracker.ts';
 
-/** Together these stay below the 4,000 characters at which Slack and Mattermost cut a message. */
-const LINES_MAX = 8;
+/** Discord has the lowest limit, of this many characters. ntfy counts bytes. */
+const TEXT_BYTES_MAX = 2_000;
+const LINES_MAX = 20;
+/** One line always fits into the text, because a UTF-16 unit takes three bytes at most. */
 const LINE_LENGTH_MAX = 450;
 
-/** Returns JSON. `problems` must have the most severe first. A post without changes is a test. */
-export function encodePost(content: Omit<WebhookPost, 'text' | 'status'>): string {
-  const { cluster, raised, resolved, problems } = content;
-  const worst = problems[0]?.severity ?? 'warning';
-  const status = worst === 'warning' ? 'healthy' : worst;
-  const formatRaised = (one: Problem) => `${one.code} (${one.severity}): ${formatProblem(one)}`;
-  const formatResolved = (one: Problem) =>
-    raised.includes(one)
-      ? `Began and ended: ${one.code}: ${one.message}`
-      : `Resolved: ${one.code} ${one.object}`;
-  const changes = [
-    ...raised.filter((one) => !resolved.includes(one)).map(formatRaised),
-    ...resolved.map(formatResolved),
-  ];
-  const lines = [
-    `The mesozoo cluster ${cluster} is ${status}. Open problems: ${problems.length}.`,
-    ...changes.slice(0, LINES_MAX),
-  ];
-  if (changes.length === 0) lines.push('This is a test. Problems and their ends will appear here.');
-  if (changes.length > LINES_MAX)
-    lines.push(`… and ${changes.length - LINES_MAX} more: run "mesozoo status".`);
-  const text = lines.map(escapeLine).join('\n');
-  return JSON.stringify({ text, status, ...content, problems: problems.slice(0, CHANGES_MAX) });
+/** A problem that has begun, ended, or both. */
+export interface Change {
+  readonly problem: Problem;
+  readonly isRaised: boolean;
+  readonly isResolved: boolean;
 }
 
-/**
- * A line has names that users choose. A chat would turn `<!channel>` or `@all` into a mention, and
- * `[text](url)` into a disguised link, which a zero-width space prevents. `dump@ada` is no mention,
- * and stays as it is, so that a remedy can be copied.
- */
-function escapeLine(line: string): string {
-  const escaped = line
-    .replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, ' ')
-    .replaceAll('&', '&amp;')
-    .replaceAll('<', '&lt;')
-    .replaceAll('>', '&gt;')
-    .replace(/(?<![a-z\d])@|@(?=everyone|here)|\](?=\()/gi, '$&\u200b');
-  const isLong = escaped.length > LINE_LENGTH_MAX;
-  return (isLong ? `${escaped.slice(0, LINE_LENGTH_MAX)}…` : escaped).toWellFormed();
+/** Both lists have the most severe first. A post without changes is a test. */
+export interface PostContent {
+  readonly cluster: string;
+  readonly changes: readonly Change[];
+  readonly problems: readonly Problem[];
+}
+
+export interface PostLimits {
+  readonly format: WebhookFormat;
+  /** Nobody has chosen the format, so JSON may give way to its `text` alone. */
+  readonly isGuessed: boolean;
+  readonly bytesMax: number;
+}
+
+export interface Post {
+  readonly body: string;
+  /** How many of the changes it delivers, from the first. The others need further posts. */
+  readonly changeCount: number;
+}
+
+/** Returns the largest post within `bytesMax`, or else the smallest. */
+export function buildPost(content: PostContent, { format, isGuessed, bytesMax }: PostLimits): Post {
+  let smallest: Post | undefined;
+  for (const post of listPosts(content, format, isGuessed)) {
+    if (countBytes(post.body) <= bytesMax) return post;
+    smallest = post;
+  }
+  return smallest!;
+}
+
+export function countBytes(text: string): number {
+  return new TextEncoder().encode(text).length;
+}
+
+/** Lists ever smaller posts. */
+function* listPosts(
+  content: PostContent,
+  format: WebhookFormat,
+  isGuessed: boolean,
+): Generator<Post> {
+  if (format === 'json') {
+    for (let count = CHANGES_MAX; count > 0; count = Math.floor(count / 2))
+      yield buildJsonPost(content, count);
+    if (!isGuessed) return;
+  }
+  const chat: ChatFormat = format === 'json' ? 'slack' : format;
+  for (let count = countFittingLines(content, chat); count >= 0; count--)
+    yield {
+      body: encodeForChat(chat, formatText(content, chat, count)),
+      // A receiver that takes not even one line learns only the number of the changes.
+      changeCount: count || content.changes.length,
+    };
+}
+
+function buildJsonPost(content: PostContent, count: number): Post {
+  const changes = content.changes.slice(0, count);
+  const post: WebhookPost = {
+    text: formatText(content, 'json', Math.min(count, countFittingLines(content, 'json'))),
+    status: getStatus(content),
+    cluster: content.cluster,
+    raised: changes.filter(({ isRaised }) => isRaised).map(({ problem }) => problem),
+    resolved: changes.filter(({ isResolved }) => isResolved).map(({ problem }) => problem),
+    problems: content.problems.slice(0, count),
+  };
+  return { body: JSON.stringify(post), changeCount: changes.length };
+}
+
+function getStatus({ problems }: PostContent): WebhookPost['status'] {
+  const worst = problems[0]?.severity ?? 'warning';
+  return worst === 'warning' ? 'healthy' : worst;
+}
+
+function countFittingLines(content: PostContent, format: WebhookFormat): number {
+  let count = Math.min(content.changes.length, LINES_MAX);
+  while (count > 1 && countBytes(formatText(content, format, count)) > TEXT_BYTES_MAX) count -= 1;
+  return count;
+}
+
+/** Returns a summary, and a line for each of the first `count` changes. */
+function formatText(content: PostContent, format: WebhookFormat, count: number): string {
+  const { cluster, changes, problems } = content;
+  const lines = [
+    `The mesozoo cluster ${cluster} is ${getStatus(content)}. Open problems: ${problems.length}.`,
+    ...changes.slice(0, count).map(formatChange),
+  ];
+  if (changes.length === 0) lines.push('This is a test. Problems and their ends will appear here.');
+  if (changes.length > count)
+    lines.push(`… and ${changes.length - count} more: run "mesozoo status".`);
+  return lines.map((line) => shorten(escapeLine(line, format))).join('\n');
+}
+
+function formatChange({ problem, isRaised, isResolved }: Change): string {
+  const { code, severity, object, message } = problem;
+  if (!isResolved) return `${code} (${severity}): ${formatProblem(problem)}`;
+  return isRaised ? `Began and ended: ${code}: ${message}` : `Resolved: ${code} ${object}`;
+}
+
+function shorten(line: string): string {
+  const isLong = line.length > LINE_LENGTH_MAX;
+  return (isLong ? `${line.slice(0, LINE_LENGTH_MAX)}…` : line).toWellFormed();
 }

@@ -19,6 +19,7 @@ import { buildAttemptId } from '../../framework/tasks/model/identity.ts';
 import { decodeTaskNode } from '../../framework/tasks/model/task-codec.ts';
 import type { Storage } from '../../ports/actor.ts';
 import type { HistoryStore } from '../../ports/history-store.ts';
+import type { HttpClient } from '../../ports/http-client.ts';
 import { FakeRegistry } from '../../testing/fake-engine.ts';
 import { type VirtualTransport, VirtualWorld } from '../../testing/virtual-world.ts';
 import type { MasterOptions } from '../config/options.ts';
@@ -26,6 +27,12 @@ import { MasterActor } from '../master.ts';
 import { FakeAgent } from './fake-agent.ts';
 
 const subjects = createSubjects('mz');
+
+interface OptionalPorts {
+  readonly history: HistoryStore;
+  readonly storage: Storage;
+  readonly httpClient: HttpClient;
+}
 
 export interface RunningMaster {
   readonly id: MasterId;
@@ -68,10 +75,11 @@ export class SmallCluster {
       historyLimits,
       history,
       storage,
+      httpClient,
       ...options
-    }: Partial<MasterOptions & TasksOptions & { history: HistoryStore; storage: Storage }> = {},
+    }: Partial<MasterOptions & TasksOptions & OptionalPorts> = {},
   ): RunningMaster {
-    const ports = { ...this.world.ports(id), history, storage };
+    const ports = { ...this.world.ports(id), history, storage, httpClient };
     const host = new Host(ports, {
       name: id,
       defer: (run) => void this.world.clock.after(0, run),

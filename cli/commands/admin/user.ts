@@ -164,7 +164,7 @@ The output sets the addresses of all servers, their CA, and the user's name and 
 until the password is renewed or the cluster's secrets are rotated.
 
 Examples:
-  mesozoo user login ci > login.sh
+  (umask 077; mesozoo user login ci > login.sh)
   eval "$(ssh head mesozoo user login ci)"`,
     );
   setAction(deps, command, async (context, name: string) => {

@@ -1,6 +1,11 @@
 /** `mesozoo status webhook`, `heartbeat`, `mute` and `unmute`. */
 import { type Command, Option } from 'commander';
-import type { Mute, ReceiverName } from '#protocol/cluster/alert-api.ts';
+import {
+  type Mute,
+  type ReceiverName,
+  type WebhookFormat,
+  webhookFormats,
+} from '#protocol/cluster/alert-api.ts';
 import type { ProblemCode } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
@@ -56,6 +61,12 @@ function addReceiver(
       'after',
       `\nThe URL is a secret, and is never shown. Exits with 1 if the last request to it has failed.\n\nExample:\n  mesozoo status ${name} https://example.org/hooks/TOKEN --test`,
     );
+  if (name === 'webhook')
+    command.addOption(
+      new Option('--format <name>', 'the format of the posts (default: by the URL)').choices(
+        webhookFormats,
+      ),
+    );
   setAction(deps, command, runReceiver.bind(undefined, name));
 }
 
@@ -63,13 +74,15 @@ async function runReceiver(
   receiver: ReceiverName,
   context: Context,
   word: string | undefined,
-  { test, remove }: { test?: boolean; remove?: boolean },
+  { test, remove, format }: { test?: boolean; remove?: boolean; format?: WebhookFormat },
 ): Promise<number> {
   const { call } = context.connection;
   if (remove && word !== undefined)
     throw new MesozooError('BAD_ARGUMENT', 'specify either a URL or --remove');
+  if (format !== undefined && word === undefined)
+    throw new MesozooError('BAD_ARGUMENT', '--format belongs to a URL: specify that too');
   const url = word === '-' ? new TextDecoder().decode(await context.readStdin()).trim() : word;
-  if (remove || url !== undefined) await call('alert.set', { receiver, url: url ?? null });
+  if (remove || url !== undefined) await call('alert.set', { receiver, url: url ?? null, format });
   const view = test
     ? await call('alert.test', { receiver }, TEST_OPTIONS)
     : (await call('alert.get', {}))[receiver];
@@ -78,7 +91,7 @@ async function runReceiver(
   printResult(context, view, `The ${receiver} URL ${hasPassed ? 'has accepted a test' : state}.\n`);
   if (view.failure === undefined) return exitCodes.ok;
   context.report(
-    `mesozoo: the last request to the ${receiver} URL failed (${view.failure}): check the URL, and that the masters can reach it`,
+    `mesozoo: the last request to the ${receiver} URL failed (${view.failure}): ${view.remedy ?? 'check the URL'}`,
   );
   return exitCodes.failed;
 }

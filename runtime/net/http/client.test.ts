@@ -12,6 +12,8 @@ async function listen(handler?: RequestListener) {
   return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
 }
 
+const empty = (status: number) => ({ status, bodyStart: '' });
+
 function send(
   url: string,
   { body = undefined as string | undefined, env = {}, timeoutMs = 20_000 } = {},
@@ -26,37 +28,45 @@ test('posts JSON with the password of the URL, and sends a GET without a body', 
     seen.push([method, headers.authorization, headers['content-length'], await text(request)]);
     response.writeHead(204).end();
   });
-  expect(await send(url.replace('//', '//ada:p%40ss@'), { body: '"é"' })).toBeUndefined();
-  expect(await send(url)).toBeUndefined();
+  expect(await send(url.replace('//', '//ada:p%40ss@'), { body: '"é"' })).toEqual(empty(204));
+  expect(await send(url)).toEqual(empty(204));
   expect(seen).toEqual([
     ['POST', `Basic ${btoa('ada:p@ss')}`, '4', '"é"'],
     ['GET', undefined, undefined, ''],
   ]);
 });
 
-test.each<[string, RequestListener, string | undefined]>([
+test.each<[string, RequestListener, object]>([
+  ['a redirect', (_, response) => response.writeHead(302, { location: '/' }).end(), empty(302)],
   [
-    'a redirect',
-    (_, response) => response.writeHead(302, { location: '/' }).end(),
-    'HTTP status 302',
+    'a body in parts',
+    (_, response) => response.write('OK (not', () => response.end(' found)')),
+    { status: 200, bodyStart: 'OK (not found)' },
   ],
-  ['an endless body', (_, response) => response.write('x'), undefined],
-  ['garbage', ({ socket }) => socket.end('garbage'), 'HPE_INVALID_CONSTANT'],
-  ['a reset', ({ socket }) => socket.destroy(), 'ECONNRESET'],
-])('reports the outcome of %s', async (_, handler, failure) => {
-  expect(await send((await listen(handler)).url)).toBe(failure);
+  [
+    'a body that is cut off',
+    ({ socket }, response) => response.write('x', () => socket.end()),
+    { status: 200, bodyStart: 'x' },
+  ],
+  ['an endless body', (_, response) => response.write('x'.repeat(999)), { status: 200 }],
+  ['garbage', ({ socket }) => socket.end('garbage'), { error: 'HPE_INVALID_CONSTANT' }],
+  ['a reset', ({ socket }) => socket.destroy(), { error: 'ECONNRESET' }],
+])('reports the outcome of %s', async (_, handler, outcome) => {
+  expect(await send((await listen(handler)).url)).toMatchObject(outcome);
 });
 
 test('gives up on a silent server', async () => {
-  expect(await send((await listen()).url, { timeoutMs: 100 })).toBe('no response within 0.1 s');
+  expect(await send((await listen()).url, { timeoutMs: 100 })).toEqual({
+    error: 'no response within 0.1 s',
+  });
 });
 
 test('uses a proxy, except for the hosts in no_proxy', async () => {
   const proxy = await listen((_, response) => response.writeHead(418).end());
   const { url } = await listen((_, response) => response.end());
   const env = { http_proxy: proxy.url };
-  expect(await send(url, { env })).toBe('HTTP status 418');
-  expect(await send(url, { env: { ...env, no_proxy: '127.0.0.1' } })).toBeUndefined();
+  expect(await send(url, { env })).toEqual(empty(418));
+  expect(await send(url, { env: { ...env, no_proxy: '127.0.0.1' } })).toEqual(empty(200));
 });
 
 test('closes its connection to a proxy that never opens the tunnel', async () => {
@@ -66,5 +76,5 @@ test('closes its connection to a proxy that never opens the tunnel', async () =>
   expect(request.url).toBe('chat.example:443');
   await once(socket.resume(), 'end');
   socket.destroy();
-  expect(await outcome).toBeDefined();
+  expect(await outcome).toHaveProperty('error');
 });

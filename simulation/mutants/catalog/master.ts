@@ -414,7 +414,7 @@ export const masterMutants: readonly Mutant[] = [
       {
         file: 'actors/master/alerts/receiver.ts',
         find: "this.lifecycle.send({ type: 'REQUEST_SENT' });",
-        replace: "this.lifecycle.send({ type: 'REQUEST_SENT' }); onAccepted?.();",
+        replace: "this.lifecycle.send({ type: 'REQUEST_SENT' }); onAccepted?.(Infinity);",
       },
     ],
   },

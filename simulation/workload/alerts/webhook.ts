@@ -96,8 +96,9 @@ export class AlertWorkload implements Workload {
         const drawFault = () => hasChanges && this.random.chance(0.3) && this.faults++ < FAULTS_MAX;
         const isRequestLost = drawFault();
         if (!isRequestLost) this.receive(post);
-        if (isRequestLost || drawFault()) clock.after(timeoutMs, () => done('no response'));
-        else clock.after(this.random.between(1, 2_000), done);
+        if (isRequestLost || drawFault())
+          clock.after(timeoutMs, () => done({ error: 'no response' }));
+        else clock.after(this.random.between(1, 2_000), () => done({ status: 200, bodyStart: '' }));
         // The injector would rarely crash the leader just before or after a response.
         if (drawFault()) this.after(0, 3_000, () => this.restartLeader());
       },
@@ -106,7 +107,9 @@ export class AlertWorkload implements Workload {
 
   private receive({ raised, resolved, text }: WebhookPost): void {
     this.world.trace.record('receiver', 'post', text);
-    for (const problem of raised) this.open.add(getProblemKey(problem));
+    // Only the master that has posted a lost quorum posts its end, and that master may crash.
+    for (const problem of raised)
+      if (problem.code !== 'NO_QUORUM') this.open.add(getProblemKey(problem));
     if (this.open.has(HOST_DOWN) && !this.wasRaised) {
       this.wasRaised = true;
       this.after(0, 60_000, () => this.agent.process.start());

@@ -27,6 +27,8 @@ const SLOW_JOIN = [
   'MASTER_MISSING masters',
   // Its coord is in the quorum's configuration, but does not answer or serve yet.
   'COORD_FAILED coords',
+  // Its master has waited that long for its first session.
+  'NO_QUORUM coords',
   // Its agent has not registered in time.
   'AGENT_UNREACHABLE host/host4',
 ];
@@ -197,11 +199,12 @@ class Tutorial {
     await expect.poll(async () => (await this.run(command, host)).all, PATIENT).toMatch(pattern);
   }
 
-  /** Only the addresses of the chat and the CA differ from the tutorial. */
+  /** Only the addresses of the chat, the monitor and the CA differ from the tutorial. */
   private run(command: string, host: LabHost) {
     this.timeline.note(`${host.name}: ${command}`);
     const local = command
       .replace('https://chat.example.org/hooks/TOKEN', `http://${this.pipeline.name}/webhook`)
+      .replace('https://monitor.example.org/ping/TOKEN', `http://${this.pipeline.name}/heartbeat`)
       .replace(/service ingress .*/, `$& ${this.pebble.ingressOptions}`)
       .replace('mesozoo submit', `$& ${this.packaging.submitOptions ?? ''}`);
     const script = `export CURL_CA_BUNDLE=${ISSUING_ROOT}; ${local}`;
