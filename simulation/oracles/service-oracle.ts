@@ -10,6 +10,7 @@ import type { VirtualProcess } from '../processes/processes.ts';
 import { appliedOperations } from './applied-operations.ts';
 import type { AppliedSlot } from './log-oracle.ts';
 import type { ProcessOracle } from './process-oracle.ts';
+import { parseRecord } from './stored-record.ts';
 
 /** What the tree has said about the task of an instance. */
 export interface InstanceTaskHistory {
@@ -112,9 +113,9 @@ export class ServiceOracle {
     task.seen.add(task.state);
   }
 
-  private read<Value>(parent: string, name: string): Value | undefined {
+  private read<Value extends object>(parent: string, name: string): Value | undefined {
     const data = this.tree.get(parent)?.get(name);
-    return data && JSON.parse(new TextDecoder().decode(data));
+    return data && parseRecord<Value>(data);
   }
 }
 

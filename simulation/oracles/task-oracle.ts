@@ -3,16 +3,17 @@
  * never changes and that no agent is overcommitted.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { TaskNode, TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
-import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Violations } from '../core/violations.ts';
 import { appliedOperations } from './applied-operations.ts';
 import { ElementBuffer } from './element-buffer.ts';
 import type { AppliedSlot } from './log-oracle.ts';
 import { type AttemptAllocation, findOvercommit } from './overcommit.ts';
+import { parseRecord } from './stored-record.ts';
 
 type TaskStateData = Pick<TaskStateNode, 'state' | 'attempt'>;
 
@@ -34,45 +35,68 @@ export interface TaskRecordListener {
   mayBeReopened?(taskId: string): boolean;
 }
 
+export class TaskWriteReader {
+  private readonly listener: TaskRecordListener | undefined;
+  private readonly elements = new ElementBuffer();
+  private readonly created = new Map<string, TaskNode>();
+
+  constructor(listener: TaskRecordListener | undefined) {
+    this.listener = listener;
+  }
+
+  /** Passes the slot's writes to the listener, and returns them. A creation has no state. */
+  read(applied: AppliedSlot): [taskId: string, state?: TaskStateNode][] {
+    const writes: [string, TaskStateNode?][] = [];
+    for (const operation of this.elements.reorder(appliedOperations(applied))) {
+      const [, taskId, isState] = taskPath.exec(operation.path) ?? [];
+      if (taskId === undefined) continue;
+      if (operation.kind === 'delete' && !isState) this.listener?.onDeleted?.(taskId);
+      if (operation.kind !== 'create' && operation.kind !== 'set') continue;
+      if (isState) {
+        const state = parseRecord<TaskStateNode>(operation.data);
+        this.listener?.onState(taskId, state);
+        writes.push([taskId, state]);
+        continue;
+      }
+      const node = parseRecord<TaskNode>(operation.data);
+      // After an upgrade, the leader writes the same task again with its variables encrypted.
+      if (operation.kind === 'set' && isDeepStrictEqual(node, this.created.get(taskId))) continue;
+      this.created.set(taskId, node);
+      this.listener?.onCreated(taskId, node);
+      writes.push([taskId]);
+    }
+    return writes;
+  }
+}
+
 export class TaskOracle {
   /** Further receivers of each write of a state znode. */
   readonly stateListeners: Pick<TaskRecordListener, 'onState'>[] = [];
   private readonly listener: TaskRecordListener | undefined;
   private readonly violations: Violations;
   private readonly total: Resources;
-  private readonly elements = new ElementBuffer();
+  private readonly reader: TaskWriteReader;
   private readonly states = new Map<string, TaskStateData>();
   private readonly byAgent = new Map<string, Set<string>>();
 
   constructor(violations: Violations, total: Resources, listener?: TaskRecordListener) {
     this.listener = listener;
+    this.reader = new TaskWriteReader(listener);
     this.violations = violations;
     this.total = total;
   }
 
   slot(applied: AppliedSlot): void {
     const touched = new Set<string>();
-    for (const operation of this.elements.reorder(appliedOperations(applied)))
-      this.operation(applied.slot, operation, touched);
+    for (const [taskId, node] of this.reader.read(applied)) {
+      if (node !== undefined) for (const one of this.stateListeners) one.onState(taskId, node);
+      // A task without a state znode is queued.
+      this.record(applied.slot, taskId, node ?? { state: 'TASK_QUEUED' }, touched);
+    }
     for (const agentId of touched) this.checkAgent(applied.slot, agentId);
   }
 
-  private operation(slot: number, operation: ZnodeOperation, touched: Set<string>): void {
-    if (operation.kind !== 'create' && operation.kind !== 'set' && operation.kind !== 'delete')
-      return;
-    const [, taskId, isState] = taskPath.exec(operation.path) ?? [];
-    if (taskId === undefined) return;
-    if (operation.kind === 'delete') {
-      if (!isState) this.listener?.onDeleted?.(taskId);
-      return;
-    }
-    // A task without a state znode is queued.
-    const parse = () => JSON.parse(new TextDecoder().decode(operation.data));
-    const data: TaskStateData = isState ? parse() : { state: 'TASK_QUEUED' };
-    if (isState)
-      for (const one of [this.listener, ...this.stateListeners])
-        one?.onState(taskId, data as TaskStateNode);
-    else this.listener?.onCreated(taskId, parse());
+  private record(slot: number, taskId: string, data: TaskStateData, touched: Set<string>): void {
     const before = this.states.get(taskId);
     if (
       before !== undefined &&
