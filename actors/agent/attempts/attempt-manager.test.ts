@@ -1,8 +1,9 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { addResources, contains, NOTHING } from '#protocol/resources/resources.ts';
 import { scaleRuns } from '#tests/long-form.ts';
+import { Journal } from '../checkpoint/journal.ts';
 import { AgentWorld, launchMessage, total } from '../testing/world.ts';
 
 const id = (text: string) => text as AttemptId;
@@ -266,6 +267,27 @@ describe('a kill', () => {
     world.processes.end('a.1', exited(0));
     world.run(100);
     expect(world.updates('a.1').at(-1)).toMatchObject({ state: 'TASK_KILLED', exitCode: 0 });
+  });
+
+  it.each([
+    [0, 'TASK_FINISHED'],
+    [3, 'TASK_FAILED'],
+  ])('leaves a batch command that exits with %i before any signal its result', (code, state) => {
+    const world = AgentWorld.registered();
+    world.sendFromMaster({ ...launchMessage('a.1'), prerequisites: [] });
+    world.run(100);
+    const { add } = Journal.prototype;
+    const spy = vi.spyOn(Journal.prototype, 'add');
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(function (this: Journal, record, saved) {
+      // The command exits while the reason of the stop is being written.
+      if (record.kind === 'stopping') world.processes.end('a.1', exited(code));
+      add.call(this, record, saved);
+    });
+    world.sendFromMaster({ type: 'kill', attemptId: id('a.1'), graceMs: 10, cause: 'preemption' });
+    world.run(100);
+    expect(world.processes.all.get('a.1')?.signals).toEqual([]);
+    expect(world.updates('a.1').at(-1)).toMatchObject({ state, exitCode: code });
   });
 
   it('during the launch kills what the launch starts', () => {

@@ -32,6 +32,7 @@ import {
   type Attempt,
   getInstance,
   getKillGraceMs,
+  isAheadOfInterruption,
   isBatch,
   isRevocable,
   isUnderWay,
@@ -307,6 +308,8 @@ export class AttemptRunner implements AttemptControl {
   private onExited(attempt: Attempt, end: ProcessEnd, reported?: Status): void {
     const { lifecycle } = attempt;
     attempt.checks?.stop();
+    // The command has ended by itself. As an interrupted one, it would be requeued and run twice.
+    if (end.kind !== 'vanished' && isAheadOfInterruption(attempt)) attempt.stopping = undefined;
     const written = this.deps.files?.rotation.ended(attempt.attemptId);
     const { failsOnOom } = attempt.task!.info.command!;
     // A function, because a kill that arrives while the results are stored changes the status.
@@ -408,7 +411,7 @@ export class AttemptRunner implements AttemptControl {
 
   private checkpointStopping(attempt: Attempt, reason: Stopping): void {
     if (attempt.killCause !== undefined) reason = { ...reason, killCause: attempt.killCause };
-    const stopping = { ...reason, saved: false };
+    const stopping = { ...reason, saved: false, isFirst: attempt.stopping === undefined };
     if (attempt.stopping?.atAgeMs !== undefined) attempt.deadline?.cancel();
     attempt.stopping = stopping;
     attempt.transfer?.cancel();

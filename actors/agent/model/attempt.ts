@@ -67,8 +67,11 @@ export interface Attempt {
   warnedLimitMs?: number | undefined;
   /** Why the master kills the attempt, if not simply on request. Checkpointed with `stopping`. */
   killCause?: MasterMessages['kill']['cause'];
-  /** `saved` is true once the stop reason is checkpointed, or else noted in the sandbox. */
-  stopping?: Stopping & { readonly saved: boolean };
+  /**
+   * `saved` is true once the stop reason is checkpointed, or else noted in the sandbox. `isFirst`
+   * is true if it has replaced no earlier reason.
+   */
+  stopping?: (Stopping & { readonly saved: boolean; readonly isFirst?: boolean }) | undefined;
   /** Set once an instance has needed SIGKILL: the grace period that it had. Not checkpointed. */
   killedAfterMs?: number;
   /** The terminal status. Set before the statechart receives the event that ends the attempt. */
@@ -146,6 +149,17 @@ export function getVariable({ task }: Pick<Attempt, 'task'>, name: string): stri
 /** Whether the attempt is of a submitted task, and neither a service's nor a framework's. */
 export function isBatch(attempt: Pick<Attempt, 'task'>): boolean {
   return attempt.task?.prerequisites !== undefined && getInstance(attempt) === undefined;
+}
+
+/**
+ * Whether a batch attempt is to be interrupted, but has had no signal yet, because the reason is
+ * still being saved. A limit that it has exceeded is no interruption.
+ */
+export function isAheadOfInterruption(attempt: Attempt): boolean {
+  const { stopping } = attempt;
+  if (!isBatch(attempt) || !stopping?.isFirst || stopping.saved) return false;
+  const { cause, verdict } = stopping;
+  return cause !== 'abandoned' && cause !== 'timedOut' && verdict?.state !== 'TASK_FAILED';
 }
 
 /**

@@ -210,8 +210,8 @@ export const agentMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/agent/attempts/attempt-runner.ts',
-        find: '{ ...reason, saved: false }',
-        replace: '{ ...reason, saved: true }',
+        find: '{ ...reason, saved: false,',
+        replace: '{ ...reason, saved: true,',
       },
       {
         file: 'actors/agent/attempts/attempt-runner.ts',
