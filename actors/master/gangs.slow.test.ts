@@ -301,18 +301,25 @@ describe('a gang', () => {
 });
 
 test.each([
-  [false, true, 'TASK_LOST'],
-  [false, false, 'TASK_QUEUED'],
-  [true, true, 'TASK_QUEUED'],
-])('a bad host refuses a rank (requeue: %s, another has run: %s): %s', (requeue, hasRun, state) => {
+  [false, 'running', 'TASK_LOST'],
+  // Only the signal in its last status shows that its command has started.
+  [false, 'starting', 'TASK_LOST'],
+  [false, 'launching', 'TASK_QUEUED'],
+  [true, 'running', 'TASK_QUEUED'],
+])('a host refuses a rank (requeue: %s) while another is %s: %s', (requeue, phase, state) => {
   const { cluster, listRanks } = withAgents();
   const id = cluster.submit({ ...threeRanks, requeue });
   cluster.run(50);
-  const [good, bad] = listRanks(id);
-  if (hasRun) good!.agent.run(good!.attemptId);
-  bad!.agent.withdrawal = { fault: { scope: 'host', reason: 'no mount', sinceMs: 1 } };
-  cluster.run(2_500);
+  const [bad, ...others] = listRanks(id);
+  for (const { agent, attemptId } of others) {
+    if (phase === 'running') agent.run(attemptId);
+    agent.slowToKill = phase === 'launching';
+  }
+  cluster.run(50);
   bad!.agent.status(bad!.attemptId, 'TASK_LOST', { reason: 'REASON_INSUFFICIENT_RESOURCES' });
-  cluster.run(500);
+  cluster.run(50);
+  for (const { agent, attemptId } of phase === 'launching' ? others : [])
+    agent.status(attemptId, 'TASK_KILLED', { reason: 'REASON_TASK_KILLED_DURING_LAUNCH' });
+  cluster.run(450);
   expect(cluster.get(id).state).toBe(state);
 });

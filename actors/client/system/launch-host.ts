@@ -157,8 +157,6 @@ export interface LaunchHost {
   giveUp(attemptId: AttemptId): void;
   /** Replaces the time limit, and suspends or resumes the launch. Ignored for an ended launch. */
   amend(attemptId: AttemptId, limit: TaskInfo['max_completion_time'], isSuspended?: boolean): void;
-  /** Whether the agent reports a failed GPU or health check. */
-  hasFault(agentId: string): boolean;
   isActive(attemptId: AttemptId): boolean;
   /** Returns undefined for an ended launch. */
   getRecord(attemptId: AttemptId): LaunchRecord | undefined;

@@ -229,10 +229,6 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     this.listener.persist(attemptId);
   }
 
-  hasFault(agentId: string): boolean {
-    return this.kernel.agents.listFaulty().some(({ id }) => id === agentId);
-  }
-
   findBatchTask({ attemptId }: Launch): BatchTask | undefined {
     return this.listener.findBatchTask(attemptId);
   }

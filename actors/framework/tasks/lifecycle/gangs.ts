@@ -6,7 +6,6 @@
  */
 
 import type { LaunchHost } from '#actors/client/system/launch-host.ts';
-import type { AgentId } from '#protocol/core/ids.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import type { Used } from '#protocol/tasks/task-views.ts';
 import type { TaskEventType } from '../model/chart.ts';
@@ -14,7 +13,7 @@ import type { Gang, Rank, Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import type { FailedAttempts } from './failed-attempts.ts';
 import { killLaunches } from './launches.ts';
-import { hasStepServers, listPrerequisites } from './prerequisites.ts';
+import { hasStepServers } from './prerequisites.ts';
 import {
   isKilledForHostMemory,
   isLive,
@@ -128,22 +127,17 @@ export class GangController {
   }
 
   /**
-   * A refused launch normally does not count, and the task is queued again. But a faulty host
-   * refuses its rank only after a check or a probe, during which the other ranks already run. With
-   * `requeue: false` the user's command must not run twice, so the attempt counts as lost if the
-   * command has started. If the other ranks only serve steps, as for MPI, rank 0 alone runs it.
+   * A refused launch normally does not count, and the task is queued again. But the other ranks may
+   * already run when a host refuses its own. With `requeue: false` the user's command must not run
+   * twice, so the attempt counts as lost if the command has started. If the other ranks only serve
+   * steps, as for MPI, rank 0 alone runs it.
    */
   private mustCountRefusal(task: Task, { firstFailure, ranks }: Gang): boolean {
-    const { launches } = this.deps;
-    const isBad = ({ agentId }: Rank) =>
-      launches.hasFault(agentId) ||
-      launches.obstacles.isAvoided(listPrerequisites(launches, task), agentId as AgentId);
-    const hasRun = ({ startedAtMs }: Rank) => startedAtMs !== undefined;
+    const hasRun = (rank: Rank) => (rank.startedAtMs ?? rank.exitCode ?? rank.signal) !== undefined;
     return (
       firstFailure?.event === 'ATTEMPT_REFUSED' &&
       task.request.requeue === false &&
-      (hasStepServers(task) ? hasRun(ranks[0]!) : ranks.some(hasRun)) &&
-      ranks.some((rank) => !hasRun(rank) && isBad(rank))
+      (hasStepServers(task) ? hasRun(ranks[0]!) : ranks.some(hasRun))
     );
   }
 
