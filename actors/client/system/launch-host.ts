@@ -71,7 +71,7 @@ export interface BatchTask {
   readonly taskId: TaskId;
   readonly number: number;
   readonly unreachableSeconds: number | undefined;
-  /** Its owner has written that it may run again: it has a retry left, or `requeue: true`. */
+  /** It may run twice: it has a retry left or `requeue: true`, or it sends a notification. */
   readonly isRepeatable: boolean;
   /** Its submitter replaces it, as Spark does an executor. */
   readonly isReplaceable: boolean;

@@ -60,6 +60,23 @@ test('by default a task waits without a limit, unless it is declared repeatable'
   expect(getStatesAfter(5)).toBe('RUNNING RUNNING STAGING STAGING');
 });
 
+test('the sender of a notification fails over by itself', () => {
+  const { cluster, master, agent, taskId, getStatesAfter } = cutOff([
+    { notify: 'https://hooks.example/ended' },
+  ]);
+  agent.silent = false;
+  getStatesAfter(3);
+  agent.status(cluster.attempt(taskId), 'TASK_FINISHED', { exitCode: 0 });
+  expect(getStatesAfter(1)).toBe('FINISHED');
+  expect(agent.started).toHaveLength(2);
+  agent.silent = true;
+  const other = cluster.agent('a2', master);
+  getStatesAfter(290);
+  expect(other.started).toHaveLength(0);
+  getStatesAfter(60);
+  expect(other.started).toHaveLength(1);
+});
+
 test('a task that has used its retries waits without a limit', () => {
   const { cluster, agent, taskId, getStatesAfter } = cutOff([{ retry: { attempts: 2 } }]);
   agent.silent = false;

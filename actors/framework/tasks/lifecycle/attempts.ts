@@ -25,6 +25,7 @@ import type { TaskInfo } from '#protocol/frameworks/framework-api.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { addResources, NOTHING } from '#protocol/resources/resources.ts';
 import { REPLACEABLE_LABEL } from '#protocol/resources/unreachable-wait.ts';
+import { isSender } from '#protocol/tasks/notification-senders.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { findProducers } from '../files/files.ts';
@@ -164,7 +165,8 @@ export class AttemptController implements LaunchListener {
       taskId: task.id,
       number: task.order,
       unreachableSeconds: request.unreachableSeconds,
-      isRepeatable: request.requeue === true || chart.context.attemptsLeft > 0,
+      // A notification is delivered at least once, so its sender must not wait for a dead host.
+      isRepeatable: request.requeue === true || chart.context.attemptsLeft > 0 || isSender(request),
       isReplaceable: request.labels?.[REPLACEABLE_LABEL] === 'true',
       isBeingKilled: chart.context.killRequested,
     };
