@@ -10,6 +10,7 @@ import { ReadIndexChecker } from './checkers/quorum/read-indexes.ts';
 import { ReadinessChecker } from './checkers/quorum/readiness.ts';
 import { RecoveryChecker } from './checkers/quorum/recovery.ts';
 import { observeTraffic } from './checkers/quorum/traffic.ts';
+import { checkRuns } from './checkers/tasks/run-ledger.ts';
 import type { FaultTargets } from './faults/kinds/context.ts';
 import { LoadCycle } from './faults/load-cycle.ts';
 import { type Profile, toleratesDelays } from './faults/profile.ts';
@@ -91,6 +92,7 @@ export class Cluster {
     for (const node of this.nodes) this.znodes.context.leases.observe(node);
     checkAgentRoutes(world, this.nodes);
     checkAgentProtocol(world, this.nodes);
+    if (profile.agents > 0) checkRuns(world, this.logOracle, this.nodes);
   }
 
   private makeCoords(members: number): CoordNode[] {

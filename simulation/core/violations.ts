@@ -36,6 +36,10 @@ export type CheckerName =
   | 'task-start-allowed'
   | 'attempt-outcome-true'
   | 'task-retries'
+  /** A command starts no more often than its written attempts plus its recorded interruptions. */
+  | 'runs-as-written'
+  /** Two attempts of a task run at once only if somebody has limited or ended the first one's wait. */
+  | 'no-unwritten-overlap'
   | 'requeue-bounded'
   | 'task-result-true'
   /** No attempt is launched after a master has received the success of the one before. */

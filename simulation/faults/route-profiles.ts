@@ -26,6 +26,7 @@ export const routeProfiles = {
     znodeClients: 0,
     taskClients: 0,
     alerts: true,
+    masterTiming: { batchUnreachableTimeoutMs: undefined },
     faultPhaseMs: [30_000, 120_000],
     recoveryMs: 900_000,
     everyMs: {

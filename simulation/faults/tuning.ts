@@ -115,8 +115,9 @@ export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
       ...draw(random.fork('master'), masterTiming, timingChance),
       ...draw(random, agentLossTiming, timingChance > 0 ? 1 : 0),
       // The default would outlast every run.
-      repeatableUnreachableTimeoutMs: random.fork('repeatable').pick([0, 3000, 8000]),
-      batchUnreachableTimeoutMs: random.fork('batch').pick([0, 0, 3000, 8000]),
+      repeatableUnreachableTimeoutMs: random.fork('repeatable').pick([0, 0, 3000, 8000]),
+      // Without the operator's setting, the other batch tasks wait until their agent returns.
+      ...draw<MasterTiming>(random, { batchUnreachableTimeoutMs: [0, 0, 3000, 8000] }, 0.4),
       ...profile.masterTiming,
     },
     masterLimits: draw(random.fork('master'), masterLimits, timingChance),

@@ -41,6 +41,8 @@ export interface VirtualProcess {
   isIdle?: boolean;
   /** When the agent first signalled the process. */
   signalledMs?: number;
+  /** The agent has sent a warning or a stop signal, perhaps before it has heard of the exit. */
+  isAskedToStop?: boolean;
   end?: ProcessEnd;
   endedMs?: number;
 }
@@ -79,6 +81,8 @@ export class HostProcesses {
   fault: HostFault | undefined;
   /** The sandboxes whose launch hangs on that fault. */
   readonly hanging = new Set<string>();
+  /** Called when a command has started. */
+  onStarted: ((process: VirtualProcess) => void) | undefined;
   /** Called before the first signal to a process takes effect. */
   onSignal: ((process: VirtualProcess) => void) | undefined;
   /** Called for each SIGKILL from the agent. */
@@ -91,6 +95,8 @@ export class HostProcesses {
   private readonly sandboxes = new Map<string, Sandbox>();
   private readonly stopNotes = new Map<string, string>();
   private readonly live = new Map<number, Running>();
+  /** Also has those that have ended. */
+  private readonly byPid = new Map<number, Running>();
   private readonly cpus: VirtualCpus;
   private nextPid = 100;
   private boot = 1;
@@ -187,8 +193,10 @@ export class HostProcesses {
       find: (sandbox) => this.sandboxes.get(sandbox)?.process?.identity,
       signal: (identity, signal) => {
         if (!lifetime.mayCall()) return;
-        const process = this.live.get(identity.pid);
+        const process = this.byPid.get(identity.pid);
         if (process === undefined || !isSame(process.identity, identity)) return;
+        process.isAskedToStop ||= signal !== 'SIGSTOP' && signal !== 'SIGCONT';
+        if (process.end !== undefined) return;
         // The warning signal of the workloads, which a process ignores by default.
         if (signal === 'SIGWINCH') return;
         this.observer?.onSignal(process.sandbox, signal);
@@ -302,9 +310,11 @@ export class HostProcesses {
       process,
     });
     this.live.set(pid, process);
+    this.byPid.set(pid, process);
     this.cpus.add(process);
     this.options.trace.record(hostname, 'process starts', spec.sandbox);
     this.options.onStart?.(process);
+    this.onStarted?.(process);
     this.runSteps(process, script.steps, 0, script.exitCode);
     return process.identity;
   }

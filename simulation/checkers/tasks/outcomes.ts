@@ -161,7 +161,7 @@ export function* validateRetries(facts: TaskFacts, task: StoredTask): Generator<
 
 function* validateAvoidedHost({ isActive, node }: StoredTask): Generator<string> {
   const hosts = isActive ? (node.attempt!.ranks ?? [node.attempt!]) : [];
-  if (hosts.some(({ hostname }) => hostname === node.failedOn))
+  if (node.failedOn !== undefined && hosts.some(({ hostname }) => hostname === node.failedOn))
     yield `is tried again on ${node.failedOn}, where it has failed`;
 }
 

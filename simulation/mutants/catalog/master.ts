@@ -453,4 +453,28 @@ export const masterMutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    name: 'silence-starts-task-again',
+    description:
+      'A task that nobody has declared repeatable starts again when its agent is silent.',
+    fix: 'e4d8c0c7',
+    edits: [
+      {
+        file: 'actors/master/agents/unreachable-wait.ts',
+        find: '&& !task.isRepeatable) return UNLIMITED;',
+        replace: '&& false) return UNLIMITED;',
+      },
+    ],
+  },
+  {
+    name: 'failure-counts-as-unstarted',
+    description: 'A command that has failed by itself runs again on another host without a retry.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/lifecycle/failed-attempts.ts',
+        find: 'if (isUnstarted && mayMove) {',
+        replace: 'if (mayMove) {',
+      },
+    ],
+  },
 ];

@@ -1,6 +1,7 @@
 /**
- * Workload of a host that goes down and returns, with a webhook whose receiver is faulty. The host
- * stays in each state until the receiver knows of it, so a lost post keeps the run from completing.
+ * Workload of a host that goes down with a task and returns, with a webhook whose receiver is faulty.
+ * The host stays in each state until the receiver knows of it, so a lost post keeps the run from
+ * completing.
  */
 import type { Clock } from '#actors/ports/actor.ts';
 import type { HttpClient } from '#actors/ports/http-client.ts';
@@ -27,6 +28,8 @@ const HOST = {
   joined: {},
 };
 const HOST_DOWN = getProblemKey({ code: 'AGENT_UNREACHABLE', object: `host/${HOST.name}` });
+const TASK_WAITS = getProblemKey({ code: 'TASK_UNREACHABLE', object: `host/${HOST.name}` });
+const EXPECTED = [HOST_DOWN, TASK_WAITS];
 /** Faults strike requests, so they also occur in the recovery phase. This bounds their delay. */
 const FAULTS_MAX = 5;
 
@@ -45,8 +48,10 @@ export class AlertWorkload implements Workload {
     this.world = world;
     this.random = world.random.fork('alerts');
     world.createHttpClient = (clock) => this.createHttpClient(clock);
-    const ignore = () => undefined;
-    this.agent = makeAgentNode({ world, number: 1, total: AGENT, onStart: ignore, onEnd: ignore });
+    const onStart = () => {
+      if (!this.wasRaised) this.after(5_000, 20_000, () => this.agent.process.crash('host'));
+    };
+    this.agent = makeAgentNode({ world, number: 1, total: AGENT, onStart, onEnd: () => undefined });
     const auth = [{ scheme: 'digest', auth: SYSTEM_DIGEST }];
     const registry = {
       path: treePaths.hostRegistry,
@@ -56,6 +61,10 @@ export class AlertWorkload implements Workload {
     const queue: Command[] = [
       { endpoint: 'alert.set', request: { receiver: 'webhook', url: 'http://receiver/' } },
       { endpoint: 'znode.create', request: registry, refusals: ['NODE_EXISTS'] },
+      {
+        endpoint: 'task.submit',
+        request: { name: 'job', command: 'sleep 100000', idempotencyKey: 'job' },
+      },
     ];
     this.nodes = [
       ...Array.from({ length: profile.masters }, (_, index) =>
@@ -64,7 +73,6 @@ export class AlertWorkload implements Workload {
       makeClientNode(world, 'operator', (ports) => new CommandClient(ports, [queue])),
     ];
     this.after(0, 300, () => this.agent.process.start());
-    this.after(5_000, 20_000, () => this.agent.process.crash('host'));
   }
 
   stopIssuing(): void {
@@ -80,7 +88,7 @@ export class AlertWorkload implements Workload {
   }
 
   describeIncomplete(): string {
-    if (!this.wasRaised) return `${HOST_DOWN} was never posted`;
+    if (!this.wasRaised) return `${EXPECTED.join(' and ')} were never posted together`;
     return Array.from(this.open, (key) => `the end of ${key} was never posted`).join(', ');
   }
 
@@ -110,13 +118,14 @@ export class AlertWorkload implements Workload {
     // Only the master that has posted a lost quorum posts its end, and that master may crash.
     for (const problem of raised)
       if (problem.code !== 'NO_QUORUM') this.open.add(getProblemKey(problem));
-    if (this.open.has(HOST_DOWN) && !this.wasRaised) {
+    if (EXPECTED.every((key) => this.open.has(key)) && !this.wasRaised) {
       this.wasRaised = true;
       this.after(0, 60_000, () => this.agent.process.start());
     }
     for (const problem of resolved) this.open.delete(getProblemKey(problem));
-    if (this.wasRaised && !this.open.has(HOST_DOWN) && !this.agent.process.isAlive)
-      this.world.violations.report('problem-posted', `${HOST_DOWN} was resolved while it lasts`);
+    for (const key of EXPECTED)
+      if (this.wasRaised && !this.open.has(key) && !this.agent.process.isAlive)
+        this.world.violations.report('problem-posted', `${key} was resolved while it lasts`);
   }
 
   private restartLeader(): void {

@@ -41,8 +41,10 @@ export class Cleanup {
   undrainAgents(client: TaskClient): void {
     const onReply = (reply: Record<string, unknown>) => {
       this.agents = reply.agents as AgentEntry[];
-      for (const { agentId, drain } of this.agents)
-        if (drain) client.call('cluster.undrain', { agentId });
+      // Failing commands can meet on one host by chance. The operator then follows the remedy.
+      for (const { agentId, drain, launchProblems } of this.agents)
+        if (drain || launchProblems?.some((text) => text.includes('mesozoo agent undrain')))
+          client.call('cluster.undrain', { agentId });
     };
     client.call('cluster.agents', {}, { onReply });
   }

@@ -38,7 +38,7 @@ export function drawPlainRequest({ random, known }: DrawContext, key: string): S
     dependsOn,
     queue: random.pick(QUEUES),
     idempotencyKey: key,
-    requeue: random.chance(0.5),
+    ...random.pick([{}, {}, { requeue: true }, { requeue: false }, { requeue: false }]),
     killGraceSeconds: 0.3,
     retry: { attempts: random.pick([1, 1, 2, 3]), delaySeconds: 0.2 },
     ...(random.chance(0.1) && { timeoutSeconds: 0.5 }),
@@ -104,7 +104,7 @@ const features = {
       ...withSize(request, 3, 64),
       resources: { cpus: 3, mem: 64 },
       command: 'sleep 0.02',
-      requeue: true,
+      requeue: undefined,
       array: { indices: '1-25' },
     },
   // Its elements start and end while the commits of others are under way.
@@ -156,7 +156,7 @@ const features = {
     !gang &&
     !array &&
     !singleton && { name: 'apart', constraints: [{ attribute: 'hostname', unique: true }] },
-  revocable: (_, { gang }) => !gang && { revocable: true, requeue: true },
+  revocable: (_, { gang, requeue }) => !gang && { revocable: true, requeue: requeue || undefined },
   priority: ({ random }) => ({ priority: random.integer(-2, 2) }),
   payload: (_, { idempotencyKey }) => ({ sealedEnv: { TOKEN: `of ${idempotencyKey}` } }),
   notification: () => ({ notify: 'http://localhost/ended' }),

@@ -54,7 +54,7 @@ export function varyRequest(random: SeededRandom, plain: SubmitInput): SubmitInp
 export function toBurstRequest(random: SeededRandom, plain: SubmitInput): SubmitInput {
   const seconds = random.chance(0.01) ? 1.5 : 0.005;
   const command = `sleep ${seconds}; exit ${random.chance(0.01) ? 1 : 0}`;
-  const equal = { resources: {}, dependsOn: [], requeue: true };
+  const equal = { resources: {}, dependsOn: [], requeue: undefined };
   return withSize({ ...plain, ...equal, command }, random.chance(0.8) ? 3 : 2, 64);
 }
 
