@@ -128,6 +128,7 @@ services:
 
   # Runs before every start of the coords. It bootstraps the cluster if all three volumes are empty, and otherwise does
   # nothing. A coord that has lost its volume therefore finds no bootstrap record, and rejoins through the others.
+  # Before the servers migrate the data of an old release, it keeps a copy of each volume's state.
   bootstrap:
     <<: *mesozoo
     build: { context: ., dockerfile: infra/Dockerfile, args: [MESOZOO_NODE_IMAGE] }
@@ -143,6 +144,9 @@ services:
       - coord-3:/data/coord-3
       - master-1:/data/master-1
       - master-2:/data/master-2
+      - agent-1:/data/agent-1
+      - agent-2:/data/agent-2
+      - agent-3:/data/agent-3
 
   # Runs only on request: "docker compose run --rm maintenance backup …" or "… recover".
   maintenance:
@@ -167,6 +171,9 @@ services:
       - coord-3:/data/coord-3
       - master-1:/data/master-1
       - master-2:/data/master-2
+      - agent-1:/data/agent-1
+      - agent-2:/data/agent-2
+      - agent-3:/data/agent-3
 
   coord-1:
     <<: *coord

@@ -104,7 +104,11 @@ export async function runCommandLine(
   try {
     const program = await createProgram(deps, extraCommands, args);
     program.hook('preAction', (_, command) => selectRelease(command, args));
-    await program.parseAsync([...args], { from: 'user' });
+    const words =
+      args[0] === 'up'
+        ? (await import('#supervisor/start/earlier-release.ts')).readUpArguments(args)
+        : args;
+    await program.parseAsync([...words], { from: 'user' });
     return exitCode;
   } catch (error) {
     const message = formatError(error);

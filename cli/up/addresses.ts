@@ -2,13 +2,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { resolveAddresses } from '#runtime/net/local-address.ts';
+import { isRunning } from '#supervisor/children/orphans.ts';
 import type { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { writeSettingsFile } from '#supervisor/config/settings.ts';
 import { writeMovedServers } from '#supervisor/hosts/address/moved-servers.ts';
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import { getListenAddress, isLoopback } from '#supervisor/hosts/model/ports.ts';
 import type { StartPlan } from '#supervisor/start/plan.ts';
-import { isRunning } from './settings.ts';
 
 /** Resolves with true if the running supervisor does all that was asked. Rejects with BAD_ARGUMENT. */
 export async function changeAddresses(data: DataDirectory, plan: StartPlan): Promise<boolean> {

@@ -10,7 +10,7 @@ import { isPackage, version } from '#runtime/process/version.ts';
 import { startAtBoot, stopAtBoot, writeReadyFile } from '#supervisor/boot/at-boot.ts';
 import { enterServerScope } from '#supervisor/boot/server-scope.ts';
 import { removeShutdownUnit, startShutdownUnit } from '#supervisor/boot/shutdown-unit.ts';
-import { assertNoSupervisor } from '#supervisor/children/orphans.ts';
+import { assertNoSupervisor, isRunning } from '#supervisor/children/orphans.ts';
 import { stopCluster } from '#supervisor/children/stop-cluster.ts';
 import { readClientAddress } from '#supervisor/config/external-nats.ts';
 import {
@@ -38,13 +38,7 @@ import {
   resolveExternalAddress,
   type WrittenAddress,
 } from './external-nats.ts';
-import {
-  assertUsableFiles,
-  isRunning,
-  isUnitStart,
-  printSettings,
-  saveSettings,
-} from './settings.ts';
+import { assertUsableFiles, isUnitStart, printSettings, saveSettings } from './settings.ts';
 import { printSummary, printUnitLogins } from './summary.ts';
 import { createTerminal, type Terminal, wantsColour, writeStdout } from './terminal.ts';
 

@@ -14,7 +14,6 @@ import {
   listJoinedData,
   suggestRoot,
 } from '#supervisor/core/default-data.ts';
-import { isAlive } from '#supervisor/core/process-identity.ts';
 import type { Reporter } from '#supervisor/core/reporter.ts';
 import { describeOpenAccess, describeSettings } from '#supervisor/diagnostics/settings-checks.ts';
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
@@ -26,11 +25,6 @@ export function isUnitStart(data: DataDirectory): boolean {
   return (
     handover === undefined && isDeepStrictEqual(process.argv.slice(2), readUnitArguments(data))
   );
-}
-
-export function isRunning(data: DataDirectory): boolean {
-  const { supervisor } = data.readProcesses();
-  return supervisor !== undefined && isAlive(supervisor);
 }
 
 /** Throws BAD_ARGUMENT. A saved health check that is missing only makes the agent unhealthy. */

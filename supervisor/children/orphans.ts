@@ -44,6 +44,11 @@ export async function lockForSupervisor(data: DataDirectory): Promise<() => void
   }
 }
 
+export function isRunning(data: DataDirectory): boolean {
+  const { supervisor } = data.readProcesses();
+  return supervisor !== undefined && isAlive(supervisor);
+}
+
 /** Throws WRONG_DATA_DIRECTORY if another supervisor is running in the data directory. */
 export function assertNoSupervisor(
   data: DataDirectory,

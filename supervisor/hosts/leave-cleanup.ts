@@ -5,6 +5,7 @@
 import { rmSync } from 'node:fs';
 import { removeUnit } from '../boot/at-boot.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { removeStateCopies } from '../config/state-copy.ts';
 import { loginFiles } from '../logins/login-files.ts';
 import { type ClientContexts, readEnrollment, writeEnrollment } from './model/enrollment.ts';
 
@@ -23,6 +24,7 @@ export async function cleanUpAfterLeave(
   });
   for (const name of ['secrets.json', 'nats', 'tls', ...Object.values(loginFiles)])
     rmSync(data.resolve(name), { recursive: true, force: true });
+  removeStateCopies(data.path);
   await contexts.remove(enrollment);
   removeUnit(data);
 }

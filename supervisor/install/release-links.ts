@@ -2,8 +2,22 @@
  * Selects the release that runs a data directory. `releases/current` links to it after an upgrade,
  * and `releases/previous` to the one before it, until the upgrade is finalized.
  */
-import { existsSync, lstatSync, realpathSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  existsSync,
+  lstatSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import {
+  isOlderMinorRelease,
+  LATEST_CLUSTER_VERSION,
+  OLDEST_CLUSTER_VERSION,
+} from '#protocol/core/cluster-version.ts';
+import { tryRead } from '#runtime/basics/try-read.ts';
 import { syncDirectorySync } from '#runtime/storage/blocking-files.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 
@@ -24,6 +38,23 @@ export function readReleaseLink(data: DataDirectory, name: LinkName): string | u
   return existsSync(link) && [data.path, dirname(link), link].every(isOwn)
     ? realpathSync(link)
     : undefined;
+}
+
+/**
+ * Whether `current` links to an earlier minor release than this installation, which then takes its
+ * place. The previous release stays if an upgrade from it has failed or was rolled back.
+ */
+export function hasOutdatedLink(data: DataDirectory): boolean {
+  const root = readReleaseLink(data, 'current');
+  if (root === undefined) return false;
+  const linked = tryRead(
+    () => JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).version,
+  );
+  const isRolledBack = root === readReleaseLink(data, 'previous');
+  return isOlderMinorRelease(
+    linked,
+    isRolledBack ? OLDEST_CLUSTER_VERSION : LATEST_CLUSTER_VERSION,
+  );
 }
 
 export function writeReleaseLink(data: DataDirectory, name: LinkName, root: string): void {

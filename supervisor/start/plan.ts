@@ -17,6 +17,7 @@ import { findSetting, readFallbackVariables } from '../config/settings-table.ts'
 import { type Enrollment, readEnrollment } from '../hosts/model/enrollment.ts';
 import { chooseRole, getJoinedName, type Role } from '../hosts/model/role.ts';
 import type { Handover } from '../upgrade/handover.ts';
+import { readSavedSettings } from './earlier-release.ts';
 
 /** How this process was started. */
 export interface Invocation {
@@ -74,7 +75,7 @@ function chooseSettings(data: DataDirectory, invocation: Invocation): ChosenSett
     };
     return { saved: settings, settings, hasChanges: false };
   }
-  const saved = readSettings(data);
+  const saved = readSavedSettings(data);
   const settings = changeSettings(saved, rawOptions);
   const hasChanges = !isDeepStrictEqual(settings, saved);
   // A unit that was written before the cluster version 1.3 has the settings of that time as options,

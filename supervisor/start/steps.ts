@@ -24,10 +24,12 @@ import type { SupervisorInspection } from '../core/inspection.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { LocalHost, PreparedRole } from '../hosts/local-host.ts';
 import { getTlsPaths } from '../hosts/model/enrollment.ts';
+import { hasOutdatedLink, ownRoot, writeReleaseLink } from '../install/release-links.ts';
 import type { LoginManager } from '../logins/login-manager.ts';
 import type { HostUpgrader } from '../upgrade/host-upgrader.ts';
 import { prepareStartedFile } from '../upgrade/replace-children.ts';
 import type { ClusterConnection } from './connection.ts';
+import { migrateDirectory, needsMigration } from './earlier-release.ts';
 import type { StartPlan } from './plan.ts';
 
 /**
@@ -83,6 +85,7 @@ export async function takeDataDirectory(context: StartContext): Promise<void> {
     await lockForSupervisor(data);
     // The disk may be a copy of a running host, whose NATS server would disturb the routes.
     await host.claimIdentity(context.fail);
+    await supersedeEarlierRelease(context);
   } else {
     // A handover keeps the pid, so `lockForSupervisor` would find this very process in
     // `processes.json`, and refuse it as another supervisor.
@@ -91,6 +94,18 @@ export async function takeDataDirectory(context: StartContext): Promise<void> {
   context.stopping.throwIfAborted();
   startLogRotation(data);
   host.open();
+}
+
+/** Rejects with DISK_FULL and DISK_FAILED. */
+async function supersedeEarlierRelease(context: StartContext): Promise<void> {
+  const { plan, data, reporter } = context;
+  if (needsMigration(data)) {
+    // The servers of a killed supervisor would write to the files during the copy.
+    await stopPreviousRun(data, reporter, context.recorder);
+    context.stopping.throwIfAborted();
+    migrateDirectory(data, plan.saved, reporter);
+  }
+  if (hasOutdatedLink(data)) writeReleaseLink(data, 'current', ownRoot);
 }
 
 /**

@@ -2,9 +2,15 @@
  * A supervisor hands over to its successor with execve, so that systemd or a terminal sees one
  * process throughout. Releases exchange this record in both directions: only add optional fields.
  */
+import { isRunning } from '../children/orphans.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import type { Settings } from '../config/settings.ts';
-import { execRelease, ownRoot, readReleaseLink } from '../install/release-links.ts';
+import {
+  execRelease,
+  hasOutdatedLink,
+  ownRoot,
+  readReleaseLink,
+} from '../install/release-links.ts';
 
 export interface Handover {
   readonly orderId: string;
@@ -52,5 +58,7 @@ export function endTrial(): void {
 /** Lets the data directory's release run this command. Returns if that is the running release. */
 export function switchToCurrentRelease(data: DataDirectory, args: readonly string[]): void {
   const root = readReleaseLink(data, 'current') ?? ownRoot;
-  if (root !== ownRoot && handover === undefined) execRelease(root, args);
+  if (root === ownRoot || handover !== undefined) return;
+  // An earlier release keeps the directory for as long as its supervisor runs.
+  if (!hasOutdatedLink(data) || isRunning(data)) execRelease(root, args);
 }

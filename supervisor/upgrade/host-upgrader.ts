@@ -15,6 +15,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import type { ClusterObserver } from '../cluster/observer.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { buildUpArguments, type Settings, splitSettings } from '../config/settings.ts';
+import { removeStateCopies } from '../config/state-copy.ts';
 import { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { LocalHost } from '../hosts/local-host.ts';
@@ -143,6 +144,7 @@ export class HostUpgrader {
       }
       case 'finalize':
         data.raiseVersion(action.release.version);
+        removeStateCopies(data.path);
         rmSync(getReleasePath(data, 'previous'), { force: true });
         await removeUnusedReleases(data).catch((cause: Error) =>
           this.deps.reporter.warn(`cannot delete old releases (${cause.message})`),

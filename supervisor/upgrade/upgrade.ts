@@ -10,6 +10,7 @@ import {
 } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { isOlderRelease, version as ownVersion } from '#runtime/process/version.ts';
+import { removeStateCopies } from '../config/state-copy.ts';
 import {
   describeUpgrade,
   MIXED,
@@ -115,7 +116,10 @@ export async function finalizeUpgrade(
   if (upgrader.hasHosts) {
     await upgrader.send(await upgrader.listHosts(), { type: 'finalize', release });
     await upgrader.update(() => ({ clusterVersion: release.version }));
-  } else if (data.exists()) data.raiseVersion(release.version);
+  } else {
+    if (data.exists()) data.raiseVersion(release.version);
+    removeStateCopies(data.path);
+  }
   // This command may belong to a later release than the one that it finalizes.
   const isEarlier = isOlderMinorRelease(release.version, LATEST_CLUSTER_VERSION);
   await store.raiseClusterVersion(

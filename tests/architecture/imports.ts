@@ -25,10 +25,15 @@ const getServiceLayer = (path: string) =>
 /** For each file of steps, the files that open its store. No other code may know an old format. */
 const STORE_OPENERS: Readonly<Record<string, readonly string[]>> = {
   'formats/coord.ts': ['actors/coord/log/identity.ts'],
+  'formats/host.ts': ['supervisor/start/earlier-release.ts', 'supervisor/hosts/registry/store.ts'],
   'formats/grants.ts': ['actors/shared/auth/grants.ts'],
   'formats/tasks.ts': ['actors/master/leadership/migration.ts'],
   'formats/services.ts': ['actors/framework/services/store/service-store.ts'],
-  'formats/settings.ts': ['supervisor/config/settings.ts', 'supervisor/start/plan.ts'],
+  'formats/settings.ts': [
+    'supervisor/config/settings.ts',
+    'supervisor/start/plan.ts',
+    'supervisor/start/earlier-release.ts',
+  ],
 };
 
 const importRules: readonly {

@@ -7,6 +7,7 @@ import type { z } from 'zod';
 import { hostName } from '#protocol/cluster/host-api.ts';
 import { parseJoinToken } from '#protocol/cluster/join-token.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { isRunning } from '#supervisor/children/orphans.ts';
 import { parseUpOptions, resolveDataDirectory } from '#supervisor/config/options.ts';
 import { changeSettings, readSettings, writeSettingsFile } from '#supervisor/config/settings.ts';
 import { chooseJoinData } from '#supervisor/core/default-data.ts';
@@ -18,7 +19,7 @@ import { DATA_OPTION } from '../../core/options.ts';
 import { clientContexts } from '../../up/client-contexts.ts';
 import { addHostOptions, createStdoutTerminal, runUp } from '../../up/commands.ts';
 import { assertDefaultClusterName } from '../../up/external-nats.ts';
-import { assertUsableFiles, isRunning } from '../../up/settings.ts';
+import { assertUsableFiles } from '../../up/settings.ts';
 
 export function addJoin(program: Command): void {
   const join = program

@@ -5,6 +5,7 @@
 
 import type { CoordClient } from '#actors/client/contract.ts';
 import { systemAcl } from '#actors/client/system-acl.ts';
+import { closeEarlierUpgrade } from '#formats/host.ts';
 import { type Keyring, type SecretSource, toSystemDigest } from '#protocol/auth/keyring.ts';
 import { decodeClusterVersion, isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -33,7 +34,9 @@ export const createEmptyRegistry = (): VersionedRegistry => ({
 /** Throws INTERNAL. */
 export function parseRegistry(data: Uint8Array | string, version: number): VersionedRegistry {
   try {
-    return { ...registrySchema.parse(JSON.parse(Buffer.from(data).toString())), version };
+    const stored = registrySchema.parse(JSON.parse(Buffer.from(data).toString()));
+    const { rollout } = stored;
+    return { ...stored, ...(rollout && { rollout: closeEarlierUpgrade(rollout) }), version };
   } catch (cause) {
     throw new MesozooError(
       'INTERNAL',

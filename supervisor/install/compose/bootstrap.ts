@@ -14,15 +14,23 @@ import {
   BOOTSTRAP_FILE,
   type Bootstrap,
   decodeBootstrap,
+  decodeIdentity,
   encodeBootstrap,
+  IDENTITY_FILE,
 } from '#actors/coord/log/identity.ts';
+import { isOlderMinorRelease, OLDEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
+import { tryRead } from '#runtime/basics/try-read.ts';
 import { toExitCode } from '#runtime/process/exit-codes.ts';
 import { openFileStorage, TEMPORARY_PREFIX } from '#runtime/storage/files.ts';
 import { DataDirectory } from '../../config/data-directory.ts';
 import { listEntries } from '../../config/mount-points.ts';
 import { completeReplacements, STAGING } from '../../config/replacement.ts';
+import { copyState } from '../../config/state-copy.ts';
+
+/** What a migration may change in the volume of a coord, master or agent. */
+const STATE_FILES = ['{state,secrets}/**', '*.json', '*.sqlite*'];
 
 export interface CoordDisk {
   readonly member: MemberId;
@@ -56,6 +64,27 @@ export async function bootstrapCluster(disks: readonly CoordDisk[]): Promise<str
   for (const { data } of disks)
     await writeBootstrapRecord(join(data, 'state'), encodeBootstrap(record));
   return record.clusterId;
+}
+
+/**
+ * Copies the state within each volume if the servers are about to migrate it, and returns the paths
+ * of the copies. Throws DISK_FULL and DISK_FAILED.
+ */
+export function copyOutdatedVolumes(
+  disks: readonly CoordDisk[],
+  onProgress: (text: string) => void,
+): string[] {
+  // A coord repairs or reports an identity that it cannot read.
+  const versions = disks.flatMap(
+    ({ data }) =>
+      tryRead(() => decodeIdentity(readFileSync(join(data, 'state', IDENTITY_FILE))))
+        ?.clusterVersion ?? [],
+  );
+  const isOutdated = (version: string) => isOlderMinorRelease(version, OLDEST_CLUSTER_VERSION);
+  if (versions.length === 0 || !versions.every(isOutdated)) return [];
+  return globSync(join(disks[0]!.data, '../{coord,master,agent}-*'))
+    .sort()
+    .map((volume) => copyState(volume, STATE_FILES, onProgress));
 }
 
 /**
@@ -118,7 +147,10 @@ function parseDisks(args: readonly string[]): CoordDisk[] {
 
 if (import.meta.main) {
   try {
-    const clusterId = await bootstrapCluster(parseDisks(process.argv.slice(2)));
+    const disks = parseDisks(process.argv.slice(2));
+    const clusterId = await bootstrapCluster(disks);
+    for (const copy of copyOutdatedVolumes(disks, console.log))
+      console.log(`copied the state of the earlier release to ${copy}, as the way back`);
     console.log(clusterId === undefined ? 'the cluster exists' : `bootstrapped ${clusterId}`);
   } catch (error) {
     console.error(error instanceof MesozooError ? error.message : error);
