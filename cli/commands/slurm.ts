@@ -11,13 +11,13 @@ import { addClusterOptions, getOption } from '../core/options.ts';
 import { type CommandDeps, connectCommand } from '../core/run-command.ts';
 import {
   commandsDirectory,
-  failUsage,
   JobLookupError,
+  requireOwnCluster,
   SLURM_VERSION,
   type SlurmCommand,
   type SlurmContext,
 } from '../slurm/command.ts';
-import { formatHelp, readOptions } from '../slurm/getopt.ts';
+import { formatHelp, Options, readOptions } from '../slurm/getopt.ts';
 
 const commands: Readonly<Record<string, () => Promise<SlurmCommand>>> = {
   sbatch: async () => (await import('../slurm/commands/sbatch.ts')).sbatch,
@@ -91,7 +91,9 @@ async function runSlurmCommand(
     if (options.has('help') || options.has('usage')) call.print(formatHelp(slurmCommand));
     else if (options.has('version')) call.print([`slurm ${SLURM_VERSION} (mesozoo ${version})`]);
     else {
-      await requireOwnCluster(call, options.list('clusters', 'cluster'));
+      // A step inherits the variable from its job, and may have no login with which to check it.
+      const value = (name !== 'srun' && platform.env.SLURM_CLUSTERS) || '';
+      await requireOwnCluster(call, new Options([{ name: 'clusters', value }, ...options.all]));
       return (await slurmCommand.run(call, options, operands)) ?? exitCodes.ok;
     }
     return exitCodes.ok;
@@ -108,14 +110,6 @@ async function runSlurmCommand(
     // A failed connection has already been reported above.
     await (await connecting?.catch(() => undefined))?.close();
   }
-}
-
-/** Throws BAD_ARGUMENT if `--clusters` names only others, which would be mistaken for this one. */
-async function requireOwnCluster(call: SlurmContext, names: string[] | undefined): Promise<void> {
-  if (names === undefined || names.length === 0 || names.includes('all')) return;
-  const { cluster } = await call.connect();
-  if (!names.includes(cluster))
-    failUsage(`No cluster '${names.join()}' known: this is ${cluster}; see mesozoo context`);
 }
 
 const submissionFailures: Readonly<Record<string, string>> = {

@@ -15,6 +15,6 @@ test.each([
   ['exclude', 'n2', { attribute: 'hostname', not: 'n2.lab' }],
   ['nodelist', 'a2', { attribute: 'agentId', in: ['a2'] }],
 ])('--%s %s names the host, unless that has several agents', (name, value, constraint) => {
-  const { constraints } = selectNodes(new Options([{ name, value }]), agents, () => undefined);
+  const { constraints } = selectNodes(new Options([{ name, value }]), agents);
   expect(constraints).toContainEqual(constraint);
 });

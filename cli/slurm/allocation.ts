@@ -31,7 +31,7 @@ export function computeAllocation(
   agents: readonly AgentEntry[],
   warn: (text: string) => void,
 ): Allocation {
-  const { constraints, matching, eligible } = selectNodes(options, agents, warn);
+  const { constraints, matching, eligible } = selectNodes(options, agents);
   const totals = eligible.map(({ total }) => total as Amounts | undefined);
   const allocateOn = (nodes: number): Allocation => {
     const perGpu = options.read('ntasks-per-gpu', count);
@@ -102,7 +102,7 @@ function extendNodeList(
   const rest = options.all.filter(({ name }) => name !== 'nodelist' && name !== 'nodefile');
   const isListed = ({ agentId }: AgentEntry) => listed.some((one) => one.agentId === agentId);
   const countIdle = (agent: AgentEntry) => (isDown(agent) ? -1 : (agent.available?.cpus ?? 0));
-  const others = selectNodes(new Options(rest), agents, () => undefined)
+  const others = selectNodes(new Options(rest), agents)
     .eligible.filter((agent) => !isListed(agent) && fits(agent.total as Amounts, resources))
     .sort((a, b) => countIdle(b) - countIdle(a));
   const ids = [...listed, ...others].slice(0, nodes).map(({ agentId }) => agentId);
@@ -117,13 +117,11 @@ function extendNodeList(
 export function selectNodes(
   options: Options,
   agents: readonly AgentEntry[],
-  warn: (text: string) => void,
 ): { constraints: Constraint[]; matching: readonly string[]; eligible: AgentEntry[] } {
   const included = resolveAgents(readHosts(options, 'nodelist', 'nodefile'), agents);
   const excluded = resolveAgents(readHosts(options, 'exclude'), agents) ?? [];
   const present = agents.filter(({ state }) => state !== 'gone');
-  const features = options.read('constraint', featureExpression);
-  const clauses = [...(features?.clauses ?? []), ...selectGpuTypes(options, present, warn)];
+  const clauses = readFeatureClauses(options);
   // The attributes of an agent without a total are not known yet.
   const mayHave = ({ attributes, total }: AgentEntry, feature: string) =>
     total === undefined || hasFeature(attributes, feature);
@@ -147,7 +145,7 @@ export function selectNodes(
           : { attribute: 'agentId', not: id },
       ),
     ],
-    matching: features?.matching ?? [],
+    matching: options.read('constraint', featureExpression)?.matching ?? [],
     eligible: present
       .filter(
         (agent) =>
@@ -180,22 +178,17 @@ function withMatchingGpus(agent: AgentEntry, clauses: Features['clauses']): Agen
   return { ...agent, total: { ...total, gpus } };
 }
 
-/** The type in `gpu:a100:2` is the feature `gpu=a100`, if the cluster uses that attribute. */
-function selectGpuTypes(
-  options: Options,
-  agents: readonly AgentEntry[],
-  warn: (text: string) => void,
-): string[][] {
-  return ['gres', 'gpus', 'gpus-per-node', 'gpus-per-task'].flatMap((name) => {
+/** What `--constraint` and the type of GPU require of a node. `gpu:a100:2` needs `gpu=a100`. */
+export function readFeatureClauses(options: Options): Features['clauses'] {
+  const types = ['gres', 'gpus', 'gpus-per-node', 'gpus-per-task'].flatMap((name) => {
     const pattern = name === 'gres' ? /(?:^|,)gpu:(?![^:,a-z]*(?:,|$))([^:,]+)/i : /^([^:,]+):/;
     const type = pattern.exec(options.get(name) ?? '')?.[1];
     if (type === undefined) return [];
     if (/(^|,)gpu:.*,gpu:/.test(options.get(name)!))
       failUsage(`--${name}=${options.get(name)}: a job can name only one type of GPU`);
-    if (agents.some(({ attributes }) => hasFeature(attributes, 'gpu'))) return [[`gpu=${type}`]];
-    warn(`the type in --${name}=${options.get(name)} is ignored: no agent has the attribute gpu`);
-    return [];
+    return [[`gpu=${type}`]];
   });
+  return [...(options.read('constraint', featureExpression)?.clauses ?? []), ...types];
 }
 
 /** Reads the last of the options: a host list, or the path of a file with host lists. */
@@ -209,7 +202,8 @@ export function readHosts(options: Options, ...names: string[]): string[] | unde
 }
 
 export function getTasksPerNode(options: Options): number | undefined {
-  return options.read('ntasks-per-node', count) ?? options.read('tasks-per-node', count);
+  const option = options.last('ntasks-per-node', 'tasks-per-node');
+  return option && options.read(option.name, count);
 }
 
 /** Distributes tasks evenly over nodes. The first nodes get one more if there is a remainder. */
@@ -331,14 +325,15 @@ export const gpuCount: Reader<number> = {
 };
 
 export const genericResources: Reader<Record<string, number>> = {
-  expected: 'gpu:2, or NAME:COUNT',
+  expected: 'gpu:2, gpu:TYPE:2 or NAME:COUNT, with each name once; only GPUs have a type',
   read(text) {
     const amounts: Record<string, number> = {};
     for (const one of text.toLowerCase() === 'none' ? [] : text.split(',')) {
       // A last part without a letter is a count, and must not pass as a type.
       if (/:(?!\d+$)[^:a-z]*$/i.test(one)) return undefined;
-      const [, name, amount = 1] = /^(\w+)(?::[^:]+)??(?::(\d+))?$/.exec(one) ?? [];
-      if (name === undefined) return undefined;
+      const [, name, type, amount = 1] = /^(\w+)(?::([^:]+))??(?::(\d+))?$/.exec(one) ?? [];
+      if (name === undefined || Object.hasOwn(amounts, name)) return undefined;
+      if (type !== undefined && name !== 'gpu') return undefined;
       amounts[name] = Number(amount);
     }
     return amounts;

@@ -12,6 +12,11 @@ export const SLURM_VERSION = '22.05.8';
 export const DEFAULT_PARTITION = 'default';
 export const commandsDirectory = join(import.meta.dirname, 'bin');
 
+/** Reasons in `Syntax.ignored` that several commands share. */
+export const NO_DEBUG_OUTPUT = 'there are no debug messages';
+export const NO_FEDERATION = 'there is one cluster, and no federation';
+export const NO_HIDDEN_PARTITIONS = 'no partition is hidden';
+
 export interface SlurmCommand extends Syntax {
   /** Resolves with the exit code; no value means 0. */
   run(
@@ -47,6 +52,15 @@ export class JobLookupError extends Error {
 /** Throws BAD_ARGUMENT. */
 export function failUsage(reason: string): never {
   throw new MesozooError('BAD_ARGUMENT', reason);
+}
+
+/** Throws BAD_ARGUMENT if `--clusters` names only others, which would be mistaken for this one. */
+export async function requireOwnCluster(call: SlurmContext, options: Options): Promise<void> {
+  const names = options.last('clusters', 'cluster')?.value.split(',').filter(Boolean) ?? [];
+  if (names.length === 0 || names.includes('all')) return;
+  const { cluster } = await call.connect();
+  if (!names.includes(cluster))
+    failUsage(`No cluster '${names.join()}' known: this is ${cluster}; see mesozoo context`);
 }
 
 /** `Connection.call`, after connecting if necessary. */

@@ -9,11 +9,13 @@ export interface Syntax {
   readonly usage: string;
   /**
    * Whitespace-separated definitions: `hold` or `H|hold` is a flag, `t|time=` requires a value, and
-   * `nice?` takes an optional attached value.
+   * `nice?` takes an optional attached value. The command must read each of them.
    */
   readonly options: string;
-  /** Slurm options that cannot change a result, and are accepted without effect. */
-  readonly ignored?: string;
+  /** Options with which mesozoo calls the command itself. `--help` omits them. */
+  readonly internal?: string;
+  /** Slurm options that are accepted without effect: why no result changes, by definitions. */
+  readonly ignored?: Readonly<Record<string, string>>;
   /** Slurm options that cannot be honoured: the cause and the remedy, by definitions. */
   readonly refused?: Readonly<Record<string, string>>;
   /** Stop parsing at the first operand; the rest belongs to the script or program. */
@@ -79,8 +81,8 @@ export function readOptions(
   syntax: Syntax,
 ): { options: Options; operands: string[] } {
   const known = [
-    ...parseDefinitions(`${syntax.options} h|help usage V|version`, false),
-    ...parseDefinitions(syntax.ignored ?? '', true),
+    ...parseDefinitions(`${syntax.options} ${syntax.internal ?? ''} h|help usage V|version`, false),
+    ...parseDefinitions(Object.keys(syntax.ignored ?? {}).join(' '), true),
     ...Object.entries(syntax.refused ?? {}).flatMap(([text, refusal]) =>
       parseDefinitions(text, false, refusal),
     ),
@@ -121,7 +123,7 @@ export function readOptions(
   return { options: new Options(all), operands: [...operands, ...remaining] };
 }
 
-export function formatHelp({ usage, options }: Syntax): string[] {
+export function formatHelp({ usage, options, ignored = {} }: Syntax): string[] {
   const values: Readonly<Record<string, string>> = { '=': '=VALUE', '?': '[=VALUE]' };
   return [
     `Usage: ${usage}`,
@@ -131,12 +133,18 @@ export function formatHelp({ usage, options }: Syntax): string[] {
       ({ letter, name, takes }) =>
         `  ${letter ? `-${letter},` : '   '} --${name}${values[takes] ?? ''}`,
     ),
+    '',
+    'Accepted without effect:',
+    ...Object.entries(ignored).map(([text, reason]) => {
+      const names = parseDefinitions(text, true).map(({ name }) => `--${name}`);
+      return `  ${names.join(', ')}: ${reason}`;
+    }),
   ];
 }
 
 type Definition = ReturnType<typeof parseDefinitions>[number];
 
-function parseDefinitions(text: string, isIgnored: boolean, refusal?: string) {
+export function parseDefinitions(text: string, isIgnored: boolean, refusal?: string) {
   return [...text.matchAll(/(?:(\w)\|)?([\w-]+)([=?]?)/g)].map(
     ([, letter, name = '', takes = '']) => ({ letter, name, takes, isIgnored, refusal }),
   );

@@ -3,19 +3,33 @@
  * #SBATCH lines.
  */
 import { readFileSync } from 'node:fs';
-import { failUsage, type SlurmContext } from './command.ts';
+import { failUsage, NO_DEBUG_OUTPUT, type SlurmContext } from './command.ts';
 import { type Option, type Options, readOptions, type Syntax } from './getopt.ts';
 
 export const JOB_OPTIONS = `A|account= b|begin= D|chdir= comment= C|constraint= c|cpus-per-task= cpus-per-gpu= deadline=
   d|dependency= e|error= x|exclude= exclusive? export= G|gpus= gpus-per-node= gpus-per-task= gres= H|hold i|input=
   J|job-name= mem= mem-per-cpu= mem-per-gpu= mincpus= nice? w|nodelist= N|nodes= n|ntasks= ntasks-per-node=
-  tasks-per-node= open-mode= o|output= O|overcommit p|partition= priority= Q|quiet signal= test-only t|time= tmp= wckey=
-  M|clusters= cluster= F|nodefile= ntasks-per-gpu= use-min-nodes m|distribution= gpu-bind= propagate?`;
+  tasks-per-node= open-mode= o|output= O|overcommit p|partition= priority= Q|quiet signal= test-only t|time= time-min= tmp= wckey=
+  M|clusters= cluster= F|nodefile= ntasks-per-gpu= k|no-kill? m|distribution= gpu-bind= propagate?`;
 
-/** Notifications, tuning and preferences: a job computes the same without them. */
-export const IGNORED_JOB_OPTIONS = `acctg-freq= contiguous cpu-freq= delay-boot= gpu-freq=
-  gres-flags= hint= mail-type= mail-user= mem-bind= network= k|no-kill? ntasks-per-core= ntasks-per-socket=
-  s|oversubscribe power= prefer= profile= q|qos= spread-job switches= threads-per-core= time-min= v|verbose`;
+/** A job computes the same without these. An option that could change a result is refused. */
+export const IGNORED_JOB_OPTIONS: Syntax['ignored'] = {
+  'acctg-freq= profile=': 'usage is sampled at one rate, and there are no profiles',
+  'contiguous network= prefer= spread-job switches=':
+    'they choose between suitable nodes, for speed',
+  'cpu-freq= gpu-freq= power=': 'clock rates and power affect only speed',
+  'delay-boot=': 'agents do not reboot their hosts',
+  'gres-flags= hint= mem-bind= ntasks-per-core= ntasks-per-socket= threads-per-core=':
+    'the kernel places tasks on cores and memory, which affects only speed',
+  'mail-type= mail-user=': 'no mail is sent',
+  's|oversubscribe': 'it allows other jobs on the same CPUs, and does not require them',
+  'q|qos=': 'it is only displayed; limits and priorities belong to the partition',
+  'use-min-nodes': 'a job always gets the fewest nodes that can hold it',
+  'v|verbose': NO_DEBUG_OUTPUT,
+};
+
+/** For the commands that take this option: sbatch and salloc. */
+export const WAITS_FOR_ALL_NODES = { 'wait-all-nodes=': "a job's nodes always start together" };
 
 export const REFUSED_JOB_OPTIONS: Syntax['refused'] = {
   'bb= bbf=': 'there are no burst buffers; copy the files in the script',
@@ -32,14 +46,14 @@ export const REFUSED_JOB_OPTIONS: Syntax['refused'] = {
 };
 
 /** Ignored options that request the default behaviour, and so need no warning. */
-const DEFAULT_BEHAVIOUR = /^(cpu.bind=(q|quiet|no|none)|kill-on-invalid-dep=yes|mail-type=none)$/i;
+const DEFAULT_BEHAVIOUR =
+  /^(cpu.bind=(q|quiet|no|none)|mail-type=none|(disable-status|quit-on-interrupt|use-min-nodes|wait-all-nodes)=.*)$/i;
 
 /** The words of which the values of these options consist. */
 const keywordsByOption: Readonly<Record<string, string>> = {
   exclusive: 'user mcs',
   'gres-flags': 'disable-binding enforce-binding',
   hint: 'compute_bound memory_bound multithread nomultithread',
-  'kill-on-invalid-dep': 'yes no',
   'mail-type': `none begin end fail requeue all invalid_depend stage_out time_limit time_limit_90 time_limit_80
     time_limit_50 array_tasks`,
   'wait-all-nodes': '0 1',
@@ -61,7 +75,7 @@ const optionsByVariable = {
   TIMELIMIT: 'time',
 };
 
-/** Reads the SBATCH_* variables. Throws BAD_ARGUMENT. */
+/** Reads the SBATCH_* variables and SLURM_CLUSTERS. Throws BAD_ARGUMENT. */
 export function readOptionVariables(
   env: SlurmContext['platform']['env'],
   syntax: Syntax,
@@ -75,7 +89,8 @@ export function readOptionVariables(
   const flags = toEntries(FLAG_VARIABLES).flatMap(([variable, name]) =>
     /^(0|no|off)$/i.test(env[`SBATCH_${variable}`] ?? 'no') ? [] : `--${name}`,
   );
-  return readOptions([...valued, ...flags], syntax).options.all;
+  const clusters = env.SLURM_CLUSTERS ? [`--clusters=${env.SLURM_CLUSTERS}`] : [];
+  return readOptions([...clusters, ...valued, ...flags], syntax).options.all;
 }
 
 /** Parses the #SBATCH lines before the script's first command. Throws BAD_ARGUMENT. */

@@ -126,11 +126,18 @@ describe('on nodes with features', () => {
     ['--gres=gpu:a100:1', { constraints: [{ attribute: 'gpu', equals: 'a100' }] }],
     ['-G4', { nodes: 2, tasks: 2, resources: { gpus: 2 } }],
     ['-G6 -N1-3', { nodes: 3 }],
+    ['--ntasks-per-node=4 --tasks-per-node=2', { tasks: 2 }],
     ['-N2 -w n0', { nodes: 2 }],
     ['-G2 --ntasks-per-gpu=2', { tasks: 4, resources: { cpus: 4, gpus: 2 } }],
     ['-n4 --ntasks-per-gpu=2', { tasks: 4, resources: { gpus: 2 } }],
   ])('%s is honoured', (line, allocation) => {
     expect(allocate(line)).toMatchObject(allocation);
+  });
+
+  test('a type of GPU is refused if no agent knows its models', () => {
+    expect(() => computeAllocation(read('-G a100:1'), agents.slice(1), () => undefined)).toThrow(
+      'no node has gpu=a100',
+    );
   });
 
   test('--gpus warns if it is rounded up', () => {
@@ -147,6 +154,8 @@ describe('on nodes with features', () => {
     ['--gres=gpu:3090:1', 'no node has gpu=3090'],
     ['--gres=gpu:-1', 'Invalid --gres'],
     ['--gres=gpu:1.5', 'Invalid --gres'],
+    ['--gres=fpga:xilinx:1', 'only GPUs have a type'],
+    ['--gres=gpu:2,gpu:1', 'each name once'],
     ['-G4 -N1', 'not available'],
     ['-G4 -n1', 'not available'],
     ['-G7', 'not available'],

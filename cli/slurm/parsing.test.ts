@@ -107,7 +107,7 @@ describe('on three nodes of four cpus', () => {
     ['-n3 --ntasks-per-node=1', 3, { cpus: 1 }],
     ['-N2 -w n3', 2, { cpus: 1 }],
     ['-N3 -n2', 2, { cpus: 1 }],
-    ['-w n[1-2] --gres=gpu:a100:2', 2, { gpus: 2 }],
+    ['-w n[1-2] --gres=gpu:2', 2, { gpus: 2 }],
     ['--exclusive --mem=0', 1, { cpus: 4, mem: 8000 }],
   ])('%s takes %i', (line, nodes, resources) => {
     expect(allocate(line)).toMatchObject({ nodes, resources });

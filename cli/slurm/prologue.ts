@@ -9,7 +9,12 @@ import { quoteShellWord } from '#protocol/core/shell-quote.ts';
 import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { readRandomBytes } from '#runtime/basics/entropy.ts';
-import { type Allocation, distributeTasks, getTasksPerNode } from './allocation.ts';
+import {
+  type Allocation,
+  distributeTasks,
+  getTasksPerNode,
+  readFeatureClauses,
+} from './allocation.ts';
 import { commandsDirectory, DEFAULT_PARTITION } from './command.ts';
 import type { Options } from './getopt.ts';
 import { buildLimitLines, type ResourceLimits } from './resource-limits.ts';
@@ -54,6 +59,8 @@ export interface JobInfo {
   readonly gpusPerNode: number;
   /** Set only if the job requests memory. */
   readonly memMiBPerNode?: number | undefined;
+  /** What the job has required of all its nodes. A node has one feature of each list. */
+  readonly features?: readonly (readonly string[])[];
   /** The SLURM_* variables that were known at submission. */
   readonly variables: Variables;
   readonly overcommits: boolean;
@@ -302,6 +309,7 @@ function buildJobInfo(job: JobStart): JobInfo {
     cpusPerNode: allocation.resources.cpus,
     gpusPerNode: allocation.resources.gpus,
     memMiBPerNode: allocation.resources.mem,
+    features: readFeatureClauses(options),
     variables: buildVariables(job),
     overcommits: options.has('overcommit'),
     appends: options.get('open-mode')?.[0] === 'a',

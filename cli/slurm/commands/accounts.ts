@@ -12,7 +12,9 @@ const NO_ACCOUNTS =
 export const sacctmgr: SlurmCommand = {
   usage: 'sacctmgr list|show ENTITY',
   options: ACCOUNTING_OPTIONS,
-  ignored: 's|associations i|immediate Q|quiet r|readonly',
+  ignored: {
+    's|associations i|immediate Q|quiet r|readonly': 'there is nothing to list or to change',
+  },
   async run(call, options, [verb]) {
     if (verb !== 'list' && verb !== 'show') failUsage(NO_ACCOUNTS);
     if (!options.has('noheader')) call.report(NO_ACCOUNTS);

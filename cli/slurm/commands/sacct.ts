@@ -1,6 +1,12 @@
 /** sacct(1): accounting for active and ended jobs. Each job's row is followed by those of its steps. */
 import { waitForFlush } from '../../core/context.ts';
-import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
+import {
+  failUsage,
+  NO_DEBUG_OUTPUT,
+  NO_FEDERATION,
+  type SlurmCommand,
+  type SlurmContext,
+} from '../command.ts';
 import { createAccountingFields, laterAccountingFields } from '../fields/accounting-fields.ts';
 import {
   createAccountingFilter,
@@ -44,11 +50,16 @@ const formats: Readonly<Record<string, string>> = {
 
 export const sacct: SlurmCommand = {
   usage: 'sacct [OPTIONS]',
-  options: `${ACCOUNTING_OPTIONS} A|accounts= X|allocations a|allusers array x|associations= B|batch-script b|brief
+  options: `${ACCOUNTING_OPTIONS} A|accounts= X|allocations array x|associations= B|batch-script b|brief
     c|completion C|constraints= delimiter= D|duplicates E|endtime= env-vars f|file= F|flags= o|format= fields= g|gid=
     group= e|helpformat j|jobs= l|long name= I|ncpus= i|nnodes= noconvert N|nodelist= r|partition= q|qos= R|reason=
-    S|starttime= s|state= K|timelimit-max= k|timelimit-min= T|truncate u|user= uid= units= W|wckeys= ${DOCUMENT_OPTIONS}`,
-  ignored: 'L|allclusters M|clusters= federation local v|verbose whole-hetjob?',
+    S|starttime= s|state= K|timelimit-max= k|timelimit-min= T|truncate u|user= uid= units= W|wckeys= ${DOCUMENT_OPTIONS} M|clusters=`,
+  ignored: {
+    'L|allclusters federation local': NO_FEDERATION,
+    'a|allusers': 'the jobs of all users are listed, unless --user selects some',
+    'v|verbose': NO_DEBUG_OUTPUT,
+    'whole-hetjob?': 'there are no heterogeneous jobs',
+  },
   async run(call, options, operands) {
     if (operands.length > 0)
       failUsage(`Unknown arguments: ${operands.join(' ')}; select jobs with -j`);

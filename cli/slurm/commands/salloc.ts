@@ -27,6 +27,7 @@ import {
   JOB_OPTIONS,
   REFUSED_JOB_OPTIONS,
   refuseHeterogeneousJob,
+  WAITS_FOR_ALL_NODES,
   warnAboutIgnored,
 } from '../job-options.ts';
 import { buildEntryRequest, JOB_DIRECTORY_VARIABLE } from '../prologue.ts';
@@ -55,9 +56,8 @@ const STREAM_OPTIONS = /(\w\|)?\b(error|input|output|export|open-mode|propagate|
 
 export const salloc: SlurmCommand = {
   usage: 'salloc [OPTIONS] [COMMAND [ARGUMENTS]]',
-  options: `${JOB_OPTIONS.replace(STREAM_OPTIONS, '')} bell no-bell I|immediate? K|kill-command? no-shell
-    wait-all-nodes=`,
-  ignored: IGNORED_JOB_OPTIONS,
+  options: `${JOB_OPTIONS.replace(STREAM_OPTIONS, '')} bell no-bell I|immediate? K|kill-command? no-shell`,
+  ignored: { ...IGNORED_JOB_OPTIONS, ...WAITS_FOR_ALL_NODES },
   refused: {
     ...REFUSED_JOB_OPTIONS,
     'get-user-env?': 'the command runs in your own environment',

@@ -7,7 +7,7 @@ import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { followTask } from '../../tasks/stream.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
-import { Options } from '../getopt.ts';
+import { Options, type Reader } from '../getopt.ts';
 import {
   IGNORED_JOB_OPTIONS,
   JOB_OPTIONS,
@@ -16,6 +16,7 @@ import {
   REFUSED_JOB_OPTIONS,
   readOptionVariables,
   refuseHeterogeneousJob,
+  WAITS_FOR_ALL_NODES,
   warnAboutIgnored,
 } from '../job-options.ts';
 import { findJobs } from '../jobs.ts';
@@ -25,8 +26,8 @@ import { arrayIndices } from '../values.ts';
 export const sbatch: SlurmCommand = {
   usage: 'sbatch [OPTIONS] [SCRIPT [ARGUMENTS]]',
   options: `${JOB_OPTIONS} a|array= no-requeue requeue parsable W|wait wrap= export-file= ignore-pbs
-    wait-all-nodes= get-user-env?`,
-  ignored: `${IGNORED_JOB_OPTIONS} kill-on-invalid-dep=`,
+    kill-on-invalid-dep= get-user-env?`,
+  ignored: { ...IGNORED_JOB_OPTIONS, ...WAITS_FOR_ALL_NODES },
   refused: { ...REFUSED_JOB_OPTIONS, 'batch=': 'use --constraint, which applies to all nodes' },
   endsAtOperand: true,
   async run(call, commandLine, [path, ...words]) {
@@ -39,6 +40,10 @@ export const sbatch: SlurmCommand = {
     if (['mem', 'mem-per-cpu', 'mem-per-gpu'].filter((each) => given.has(each)).length > 1)
       failUsage('--mem, --mem-per-cpu, and --mem-per-gpu are mutually exclusive.');
     if (!options.has('ignore-pbs')) checkForeignDirectives(call, script.toString());
+    if (options.read('kill-on-invalid-dep', yesOrNo) === 'no')
+      failUsage(
+        "option '--kill-on-invalid-dep=no' is not supported: a job whose dependency has failed is always cancelled; remove the option, and submit the job again after you have requeued its dependency",
+      );
     warnAboutIgnored(call, options);
     const name =
       options.get('job-name') || basename(path ?? (commandLine.has('wrap') ? 'wrap' : 'sbatch'));
@@ -58,6 +63,11 @@ export const sbatch: SlurmCommand = {
     else if (!options.has('quiet')) call.print([`Submitted batch job ${task.number}`]);
     return options.has('wait') ? waitForJob(call, task) : 0;
   },
+};
+
+const yesOrNo: Reader<string> = {
+  expected: 'yes or no',
+  read: (text) => /^(yes|no)$/.exec(text.toLowerCase())?.[0],
 };
 
 async function readScript(

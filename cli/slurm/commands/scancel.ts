@@ -3,7 +3,8 @@ import { constants } from 'node:os';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { failUsage, requestTask, type SlurmCommand, type SlurmContext } from '../command.ts';
-import type { Options } from '../getopt.ts';
+import { Options } from '../getopt.ts';
+import { readVariables } from '../interactive/input-variables.ts';
 import { createJobFilter, Job } from '../job.ts';
 import {
   findJobs,
@@ -17,15 +18,35 @@ import {
 import { findRunningSteps, isStepId, splitIds } from '../records/job-steps.ts';
 import { signalName } from '../values.ts';
 
-const FILTERS = ['account', 'name', 'jobname', 'me', 'nodelist', 'partition', 'state', 'user'];
+const FILTERS = [
+  'account',
+  'name',
+  'jobname',
+  'me',
+  'nodelist',
+  'partition',
+  'qos',
+  'state',
+  'user',
+];
+/** The variables that stand for options, in the notation of `readVariables`. */
+const VARIABLES = 'account name partition qos state user wckey !batch !full !interactive !verbose';
 const REQUESTS_AT_ONCE = 128;
 
 export const scancel: SlurmCommand = {
   usage: 'scancel [OPTIONS] [JOB[_INDEX][.STEP]...]',
   options:
-    'A|account= b|batch f|full n|name= jobname= me w|nodelist= p|partition= Q|quiet s|signal= t|state= u|user= v|verbose',
-  ignored: 'M|clusters= ctld H|hurry',
-  async run(call, options, words) {
+    'A|account= b|batch f|full n|name= jobname= me w|nodelist= p|partition= q|qos= Q|quiet s|signal= t|state= u|user= v|verbose M|clusters=',
+  ignored: {
+    ctld: 'every request goes through the leading master',
+    'H|hurry': 'there are no burst buffers',
+  },
+  refused: {
+    'i|interactive': 'scancel does not ask; list the jobs with squeue, and cancel them by id',
+    'wckey=': 'select the jobs with sacct --wckeys, and cancel them by id',
+  },
+  async run(call, commandLine, words) {
+    const options = addVariables(call, commandLine);
     const all = splitIds(words);
     const [stepIds, operands] = [all.filter(isStepId), all.filter((id) => !isStepId(id))];
     if (all.length === 0 && !options.last(...FILTERS)) failUsage('No job identification provided');
@@ -70,7 +91,8 @@ export const scancel: SlurmCommand = {
     };
     for (const id of stepIds) {
       if (options.has('verbose')) call.report(`${action} step ${id}`);
-      if (!(await signalStep(call, id, signal ?? 'SIGKILL'))) fail(id, 'Invalid job id specified');
+      if (!(await signalStep(call, options, id, signal ?? 'SIGKILL')))
+        fail(id, 'Invalid job id specified');
     }
     if (stepIds.length > 0 && operands.length === 0) return exitCode;
     const unknown: JobId[] = [];
@@ -85,9 +107,27 @@ export const scancel: SlurmCommand = {
   },
 };
 
-/** Resolves with false if no such step is running. */
-async function signalStep(call: SlurmContext, id: string, signal: TaskSignal): Promise<boolean> {
-  const steps = await findRunningSteps(call, [id]);
+/** A filter on the command line replaces that of a variable; the two must not add up. */
+function addVariables({ platform }: SlurmContext, commandLine: Options): Options {
+  const variables = readVariables(VARIABLES, 'SCANCEL_', platform.env, scancel).filter(
+    ({ name }) => !commandLine.has(name) && !(name === 'name' && commandLine.has('jobname')),
+  );
+  return new Options([...variables, ...commandLine.all]);
+}
+
+/** Resolves with false if no such step is running in a job that passes the filters. */
+async function signalStep(
+  call: SlurmContext,
+  options: Options,
+  id: string,
+  signal: TaskSignal,
+): Promise<boolean> {
+  const { owner } = await call.connect();
+  const matches = createJobFilter(options);
+  const names = options.list('name', 'jobname');
+  const steps = (await findRunningSteps(call, [id])).filter(
+    ({ job }) => matches(job, owner) && names?.includes(job.name) !== false,
+  );
   let isSignalled = false;
   for (const { task, step } of steps)
     try {

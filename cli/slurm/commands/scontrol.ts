@@ -4,6 +4,8 @@ import { matchesNodeName } from '../allocation.ts';
 import {
   failUsage,
   JobLookupError,
+  NO_DEBUG_OUTPUT,
+  NO_HIDDEN_PARTITIONS,
   requestTask,
   SLURM_VERSION,
   type SlurmCommand,
@@ -36,8 +38,12 @@ export const scontrol: SlurmCommand = {
        scontrol update JobId=JOB NAME=VALUE...
        scontrol update NodeName=NODES State=DRAIN|RESUME [Reason=TEXT]
        scontrol ping`,
-  options: 'o|oneliner',
-  ignored: 'a|all M|clusters= d|details Q|quiet v|verbose',
+  options: 'o|oneliner M|clusters=',
+  ignored: {
+    'a|all': NO_HIDDEN_PARTITIONS,
+    'd|details': 'there are no further details',
+    'Q|quiet v|verbose': NO_DEBUG_OUTPUT,
+  },
   async run(call, options, [input = '', ...words]) {
     const verb = input.toLowerCase().replace('uhold', 'hold');
     if (verb === 'show') call.print(await show(call, options, words));

@@ -2,7 +2,13 @@
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { UserShare } from '#protocol/resources/user-share.ts';
 import { readAllPages } from '#runtime/nats/pages.ts';
-import { DEFAULT_PARTITION, type SlurmCommand, type SlurmContext } from '../command.ts';
+import {
+  DEFAULT_PARTITION,
+  NO_DEBUG_OUTPUT,
+  NO_FEDERATION,
+  type SlurmCommand,
+  type SlurmContext,
+} from '../command.ts';
 import {
   ACCOUNTING_OPTIONS,
   type AccountingFields,
@@ -59,8 +65,10 @@ const LONG_SHARE_FORMAT =
 
 export const sshare: SlurmCommand = {
   usage: 'sshare [OPTIONS]',
-  options: `${ACCOUNTING_OPTIONS} A|accounts= a|all e|helpformat o|format= l|long m|partition u|users= U|Users`,
-  ignored: 'M|clusters= v|verbose',
+  options: `${ACCOUNTING_OPTIONS} A|accounts= a|all e|helpformat o|format= l|long m|partition u|users= U|Users M|clusters=`,
+  ignored: {
+    'v|verbose': NO_DEBUG_OUTPUT,
+  },
   async run(call, options) {
     if (options.has('helpformat')) return call.print([Object.keys(shareFields).join(' ')]);
     const usual = (options.has('long') ? LONG_SHARE_FORMAT : SHARE_FORMAT).split(',');
@@ -175,8 +183,12 @@ const INELIGIBLE = new Set<Job['waitingFor']>(['dependencies', 'begin', 'release
 
 export const sprio: SlurmCommand = {
   usage: 'sprio [OPTIONS]',
-  options: 'h|noheader j|jobs= l|long n|norm o|format= p|partition= S|sort= u|user= w|weights',
-  ignored: 'M|clusters= federation local sibling v|verbose',
+  options:
+    'h|noheader j|jobs= l|long n|norm o|format= p|partition= S|sort= u|user= w|weights M|clusters=',
+  ignored: {
+    'federation local sibling': NO_FEDERATION,
+    'v|verbose': NO_DEBUG_OUTPUT,
+  },
   async run(call, options, operands) {
     const { usual, long, norm, longNorm } = priorityFormats;
     const [short, full] = options.has('norm') ? [norm, longNorm] : [usual, long];

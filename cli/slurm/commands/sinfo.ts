@@ -3,7 +3,14 @@
  */
 import { resolveTimeLimits } from '#protocol/cluster/role-api.ts';
 import { matchesNodeName } from '../allocation.ts';
-import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
+import {
+  failUsage,
+  NO_DEBUG_OUTPUT,
+  NO_FEDERATION,
+  NO_HIDDEN_PARTITIONS,
+  type SlurmCommand,
+  type SlurmContext,
+} from '../command.ts';
 import {
   DOCUMENT_OPTIONS,
   describeNode,
@@ -38,8 +45,13 @@ const STATES =
 export const sinfo: SlurmCommand = {
   usage: 'sinfo [OPTIONS]',
   options: `d|dead e|exact o|format= O|Format= i|iterate= R|list-reasons l|long N|Node n|nodes= h|noheader p|partition=
-    T|reservation r|responding S|sort= t|states= s|summarize ${DOCUMENT_OPTIONS}`,
-  ignored: 'a|all M|clusters= federation hide local noconvert v|verbose',
+    T|reservation r|responding S|sort= t|states= s|summarize ${DOCUMENT_OPTIONS} M|clusters=`,
+  ignored: {
+    'a|all hide': NO_HIDDEN_PARTITIONS,
+    'federation local': NO_FEDERATION,
+    noconvert: 'sizes are always in MiB',
+    'v|verbose': NO_DEBUG_OUTPUT,
+  },
   run(call, commandLine) {
     const options = addVariables(call, commandLine, {
       SINFO_FORMAT: 'format',

@@ -1,5 +1,13 @@
 /** squeue(1): lists pending and running jobs, or running steps. */
-import { failUsage, JobLookupError, type SlurmCommand, type SlurmContext } from '../command.ts';
+import {
+  failUsage,
+  JobLookupError,
+  NO_DEBUG_OUTPUT,
+  NO_FEDERATION,
+  NO_HIDDEN_PARTITIONS,
+  type SlurmCommand,
+  type SlurmContext,
+} from '../command.ts';
 import {
   DOCUMENT_OPTIONS,
   describeQueuedJob,
@@ -56,8 +64,13 @@ export const squeue: SlurmCommand = {
   usage: 'squeue [OPTIONS]',
   options: `A|account= r|array array-unique o|format= O|Format= i|iterate= j|jobs? L|licenses= l|long me n|name=
     noconvert w|nodelist= h|noheader p|partition= q|qos= R|reservation= S|sort= start s|steps? t|states= u|user= users=
-    only-job-state ${DOCUMENT_OPTIONS}`,
-  ignored: 'a|all M|clusters= federation hide local P|priority sibling v|verbose',
+    only-job-state ${DOCUMENT_OPTIONS} M|clusters=`,
+  ignored: {
+    'a|all hide': NO_HIDDEN_PARTITIONS,
+    'federation local sibling': NO_FEDERATION,
+    'P|priority': 'a job is in one partition',
+    'v|verbose': NO_DEBUG_OUTPUT,
+  },
   run(call, commandLine, operands) {
     const options = addVariables(call, commandLine, optionsByVariable);
     return printListing(call, options, () => list(call, options, operands));

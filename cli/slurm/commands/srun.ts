@@ -15,7 +15,7 @@ import { runSession } from '../../tasks/attached/session.ts';
 import { isMpiProgram } from '../../tasks/options/mpi-options.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 import { computeAllocation } from '../allocation.ts';
-import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
+import { failUsage, NO_DEBUG_OUTPUT, type SlurmCommand, type SlurmContext } from '../command.ts';
 import { Options } from '../getopt.ts';
 import { readStepRequest, registerEnteredStep, runStepInJob } from '../interactive/enter-job.ts';
 import { readJobVariables, readStepVariables } from '../interactive/input-variables.ts';
@@ -50,17 +50,21 @@ const MULTI_TASK_OPTIONS = split(
 );
 /** Options that only a new job can have. Slurm, too, runs a step that has them. */
 const JOB_ONLY_OPTIONS =
-  split(`account begin comment constraint deadline dependency hold mincpus nice partition
-  priority signal tmp wckey use-min-nodes`);
+  split(`account begin comment deadline dependency hold mincpus nice partition
+  priority signal time-min tmp wckey`);
 
 export const srun: SlurmCommand = {
   usage: 'srun [OPTIONS] PROGRAM [ARGUMENTS]',
-  // Every signal is passed to the tasks at once, as --disable-status and --quit-on-interrupt request.
-  options: `${JOB_OPTIONS} X|disable-status epilog= exact I|immediate? jobid= K|kill-on-bad-exit? l|label mpi= multi-prog
-    overlap E|preserve-env prolog= pty quit-on-interrupt r|relative= task-epilog= task-prolog= u|unbuffered W|wait=`,
-  // Those from serve-steps on are not Slurm's: they select the internal roles of this command.
-  ignored: `${IGNORED_JOB_OPTIONS} accel-bind= cpu-bind= cpu_bind= msg-timeout= slurmd-debug= T|threads= serve-steps
-    run-request run-gang serve-pmix= probe-pmix kill-commands`,
+  options: `${JOB_OPTIONS} epilog= exact I|immediate? jobid= K|kill-on-bad-exit? l|label mpi= multi-prog overlap
+    E|preserve-env prolog= pty r|relative= task-epilog= task-prolog= u|unbuffered W|wait=`,
+  internal: 'serve-steps run-request run-gang serve-pmix= probe-pmix kill-commands',
+  ignored: {
+    ...IGNORED_JOB_OPTIONS,
+    'accel-bind= cpu-bind= cpu_bind=': 'binding to cores or near devices affects only speed',
+    'X|disable-status quit-on-interrupt': 'every signal is passed to the tasks at once',
+    'msg-timeout= T|threads=': "they tune Slurm's own messages",
+    'slurmd-debug=': NO_DEBUG_OUTPUT,
+  },
   refused: {
     ...REFUSED_JOB_OPTIONS,
     'bcast? bcast-exclude= compress? send-libs?':

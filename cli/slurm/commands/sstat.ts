@@ -1,5 +1,5 @@
 /** sstat(1): the current usage of running steps. */
-import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
+import { failUsage, NO_DEBUG_OUTPUT, type SlurmCommand, type SlurmContext } from '../command.ts';
 import { ACCOUNTING_OPTIONS, type AccountingFields, createAccountingTable } from '../formats.ts';
 import type { Options } from '../getopt.ts';
 import { findRunningSteps, isStepId, type JobStep, splitIds } from '../records/job-steps.ts';
@@ -15,7 +15,9 @@ const DEFAULT_FORMAT =
 export const sstat: SlurmCommand = {
   usage: 'sstat [OPTIONS] -j JOB[.STEP][,...]',
   options: `${ACCOUNTING_OPTIONS} a|allsteps o|format= fields= e|helpformat j|jobs= noconvert i|pidformat`,
-  ignored: 'v|verbose',
+  ignored: {
+    'v|verbose': NO_DEBUG_OUTPUT,
+  },
   async run(call, options, operands) {
     const fields = createFields(options);
     if (options.has('helpformat')) return call.print(Object.keys(fields));

@@ -143,7 +143,7 @@ async function checkNodes(call: SlurmContext, job: Job, changes: TaskChanges) {
     ),
   );
   const agents = await listAgents(await call.connect());
-  const { constraints, eligible } = selectNodes(options, agents, () => undefined);
+  const { constraints, eligible } = selectNodes(options, agents);
   const amounts = Object.entries(changes.resources ?? {}) as ['cpus' | 'mem' | 'disk', number][];
   // An agent that is offline may have no known `total`. It counts as fitting, because it may be
   // large enough when it returns.

@@ -1,4 +1,4 @@
-/** The environment variables that stand for options of srun and salloc. The command line overrides them. */
+/** The environment variables that stand for options of srun, salloc and scancel. The command line overrides them. */
 import { type Option, readOptions, type Syntax } from '../getopt.ts';
 import type { Environment } from '../steps/current-job.ts';
 
@@ -15,7 +15,7 @@ const STEP = `cpus-per-task=SRUN_CPUS_PER_TASK export=SRUN_EXPORT_ENV,EXPORT_ENV
   bcast container=SRUN_CONTAINER resv-ports cpu-bind mem-bind !exact !exclusive !overcommit !overlap !label=LABELIO
   !unbuffered=UNBUFFEREDIO`;
 const JOB = `account bb=BURST_BUFFER clusters constraint core-spec partition qos reservation signal thread-spec
-  time=TIMELIMIT wckey hint`;
+  time=TIMELIMIT wckey hint !no-kill`;
 const ALLOCATION = `container cpus-per-gpu gpu-bind gpus gpus-per-node gpus-per-task gres immediate kill-command=KILL_CMD
   mem-per-cpu mem-per-gpu mem=MEM_PER_NODE !bell !exclusive !overcommit`;
 
@@ -45,7 +45,8 @@ export function readAllocationVariables(env: Environment, salloc: Syntax): reado
   return readVariables(`${JOB} ${ALLOCATION}`, 'SALLOC_', env, salloc);
 }
 
-function readVariables(
+/** `table` has the notation above. Throws BAD_ARGUMENT. */
+export function readVariables(
   table: string,
   prefix: string,
   env: Environment,

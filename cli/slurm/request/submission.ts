@@ -8,7 +8,7 @@ import { listAgents } from '../../core/agent-lookup.ts';
 import { createSubmitEnvironment, selectExported } from '../../tasks/options/submit-environment.ts';
 import { submitTask } from '../../tasks/requests.ts';
 import { type Allocation, computeAllocation } from '../allocation.ts';
-import { failUsage, requestTask, type SlurmContext } from '../command.ts';
+import { failUsage, requestTask, requireOwnCluster, type SlurmContext } from '../command.ts';
 import type { Options, Reader } from '../getopt.ts';
 import { DISPLAYED_OPTIONS } from '../job.ts';
 import { readOptionFile } from '../job-options.ts';
@@ -85,6 +85,8 @@ export async function submitJob(
 async function buildRequest(call: SlurmContext, submission: Submission): Promise<SubmitInput> {
   const { options, name, command, fields } = submission;
   const times = buildTimeFields(options);
+  // The command line has been checked, but a directive or a variable may name a cluster too.
+  await requireOwnCluster(call, options);
   const connection = await call.connect();
   const allocation = computeAllocation(options, await listAgents(connection), (text) =>
     call.report(`warning: ${text}`),
@@ -192,14 +194,21 @@ function buildTimeFields(options: Options): Partial<SubmitInput> {
   // A signal at the very start would kill the job, which has not installed its handler yet.
   if (warning !== undefined && timeoutSeconds > 0 && warning.beforeSeconds >= timeoutSeconds)
     warning.beforeSeconds = timeoutSeconds / 2;
+  const beginAtMs = options.read('begin', createTimeReader('future'));
+  const deadlineAtMs = options.read('deadline', createTimeReader('future'));
+  // Slurm never starts such a job. Here it would start, and be killed at the deadline.
+  const neededSeconds = options.read('time-min', limitSeconds) || timeoutSeconds;
+  const endMs = Math.max(beginAtMs ?? 0, Date.now()) + neededSeconds * 1000;
+  if (deadlineAtMs !== undefined && neededSeconds > 0 && endMs > deadlineAtMs)
+    failUsage(
+      `the job cannot have its time limit before --deadline=${options.get('deadline')}; choose a later deadline, or a shorter --time or --time-min`,
+    );
   return {
     killGraceSeconds: KILL_WAIT_SECONDS,
     ...(timeoutSeconds > 0 && { timeoutSeconds }),
     ...(warning && { timeoutWarning: warning }),
-    ...(options.has('begin') && { beginAtMs: options.read('begin', createTimeReader('future')) }),
-    ...(options.has('deadline') && {
-      deadlineAtMs: options.read('deadline', createTimeReader('future')),
-    }),
+    ...(beginAtMs !== undefined && { beginAtMs }),
+    ...(deadlineAtMs !== undefined && { deadlineAtMs }),
   };
 }
 

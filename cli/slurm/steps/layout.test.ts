@@ -14,7 +14,7 @@ const variables = { SLURM_NTASKS: '8', SLURM_NPROCS: '8', SLURM_NNODES: '2', SLU
 const job = {
   ...{ number: 7, hostnames: ['n1', 'n2'], tasks: 8, cpusPerTask: 1, cpusPerNode: 4 },
   hosts: ['host', 'host'],
-  ...{ gpusPerNode: 2, memMiBPerNode: 100 },
+  ...{ gpusPerNode: 2, memMiBPerNode: 100, features: [['ssd'], ['a', 'b'], ['gpu=t4']] },
 } as never as CurrentJob;
 
 function lay(line: string, env: Environment = {}) {
@@ -80,11 +80,21 @@ test.each([
   ['--propagate=foo', 'Bad rlimit name: foo'],
   ['--mpi=foo', 'Invalid --mpi'],
   ['--mpi=pmix_4', 'Invalid --mpi'],
+  ['-C a', 'the step requires a, and its job does not'],
+  ['--gres=gpu:a100:1', 'the step requires gpu=a100'],
+  ['--gres=fpga:1', 'cannot divide a custom resource'],
   ['--x11', 'not supported'],
   ['--lable', 'unrecognized'],
 ])('%s is refused', (line, message) => {
   expect(() => lay(line)).toThrow(message);
 });
+
+test.each(['-C ssd', '-C ssd&(a|b|c)', '--gres=gpu:t4:1', '--gres=fpga:0'])(
+  '%s follows from the job',
+  (line) => {
+    expect(lay(line).tasks).toBe(8);
+  },
+);
 
 test("salloc has its own variables, and none of srun's streams", () => {
   const env = { SALLOC_TIMELIMIT: '5', SALLOC_EXCLUSIVE: '1', SLURM_PARTITION: 'a' };

@@ -5,6 +5,7 @@ import {
   getTasksPerNode,
   gpuCount,
   matchesNodeName,
+  readFeatureClauses,
   readHosts,
 } from '../allocation.ts';
 import { failUsage } from '../command.ts';
@@ -41,6 +42,7 @@ export interface Layout {
 
 /** Throws BAD_ARGUMENT if the step needs more than the job has. */
 export function computeLayout(job: CurrentJob, options: Options): Layout {
+  requireJobFeatures(job, options);
   const candidates = findCandidates(job, options);
   const { min = 1, max = candidates.length } = options.read('nodes', countRange) ?? {};
   if (min > candidates.length)
@@ -72,6 +74,21 @@ export function computeLayout(job: CurrentJob, options: Options): Layout {
 /** Throws BAD_ARGUMENT. */
 export function refuseStep({ number }: CurrentJob, reason: string): never {
   return failUsage(`Unable to create step for job ${number}: ${reason}`);
+}
+
+/**
+ * A step does not know the attributes of its job's nodes. It can therefore require only what its
+ * job has required of all of them. A job that release 1.4 has submitted does not record that.
+ */
+function requireJobFeatures(job: CurrentJob, options: Options): void {
+  const isRequired = (clause: readonly string[]) =>
+    job.features?.some((own) => own.every((feature) => clause.includes(feature))) ?? true;
+  const missing = readFeatureClauses(options).find((clause) => !isRequired(clause));
+  if (missing !== undefined)
+    refuseStep(
+      job,
+      `the step requires ${missing.join('|')}, and its job does not; request that for the job, or choose the step's nodes with --nodelist`,
+    );
 }
 
 function findCandidates(job: CurrentJob, options: Options): number[] {
@@ -113,6 +130,12 @@ function countGpus(
   byTasks = true,
 ): number[] | undefined {
   const resources = options.read('gres', genericResources);
+  const [custom] =
+    Object.entries(resources ?? {}).find(([name, amount]) => name !== 'gpu' && amount > 0) ?? [];
+  if (custom !== undefined)
+    failUsage(
+      `--gres=${custom}: steps cannot divide a custom resource; request it only for the job, whose steps then share it`,
+    );
   const total = options.read('gpus', gpuCount);
   const perNode = options.read('gpus-per-node', gpuCount) ?? (resources && (resources.gpu ?? 0));
   const perTask = options.read('gpus-per-task', gpuCount);
