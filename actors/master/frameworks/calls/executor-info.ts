@@ -9,6 +9,7 @@ import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { Launch } from '../../model/launch.ts';
 import type { Offer } from '../../model/offer.ts';
 import { type Rejection, rejectAsInvalid } from './rejections.ts';
+import { findUnreadByDefaultExecutor, findUnreadField } from './unread-fields.ts';
 
 const SHUTDOWN_GRACE = { nanoseconds: 5e9 };
 
@@ -29,6 +30,10 @@ export function readExecutor(
     const { path, message } = parsed.error.issues[0]!;
     return rejectAsInvalid(`the field ${['executor', ...path].join('.')} is not valid: ${message}`);
   }
+  const unread =
+    findUnreadField(input, parsed.data) ??
+    (parsed.data.type === 'DEFAULT' ? findUnreadByDefaultExecutor(parsed.data) : undefined);
+  if (unread !== undefined) return rejectAsInvalid(`the field executor.${unread}`);
   const { framework_id = { value: framework.id }, ...rest } = parsed.data;
   const executor = { ...rest, framework_id };
   if (framework_id.value !== framework.id)

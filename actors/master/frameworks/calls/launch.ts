@@ -36,6 +36,7 @@ import {
   toGroupRejection,
 } from './rejections.ts';
 import { isRevocableSet, lendTo, sumRevocableCpus, validateRevocable } from './revocable.ts';
+import { findUnreadByCustomExecutor, findUnreadField } from './unread-fields.ts';
 
 export interface LaunchHandlerDeps extends ImagePermissionDeps {
   readonly clock: Clock;
@@ -297,7 +298,10 @@ function rejectAsTooLarge(offer: Offer, plans: readonly Plan[]): Rejection {
 /** Returns the parsed task, or a validation error. */
 function readTask(input: unknown): TaskInfo | string {
   const parsed = taskInfo.safeParse(input);
-  if (parsed.success) return parsed.data;
+  if (parsed.success) {
+    const unread = findUnreadField(input, parsed.data);
+    return unread === undefined ? parsed.data : `the field ${unread}`;
+  }
   const { path, message } = parsed.error.issues[0]!;
   return `the field ${path.join('.')} is not valid: ${message}`;
 }
@@ -312,6 +316,8 @@ function validateUnprivileged({ command, series }: TaskInfo): string | undefined
 
 export function validateCommand({ info, executor, membership }: Plan): string | undefined {
   if (executor !== undefined) return undefined;
+  const unread = membership?.isCustom && findUnreadByCustomExecutor(info);
+  if (unread) return `the field ${unread}`;
   if (membership?.isCustom)
     return info.volumes?.length || info.resources.some(({ disk }) => disk)
       ? "the task runs in its executor's sandbox: give the volume to the executor"
