@@ -4,6 +4,7 @@ import type { ParameterKey } from '#protocol/tasks/spec/docker-parameters.ts';
 import { NOT_INHERITABLE } from '#protocol/tasks/spec/task-info.ts';
 import {
   allowKeys,
+  allowValues,
   defineRule,
   type Fragment,
   type Project,
@@ -68,6 +69,8 @@ export const containerRules = {
     note('annotations are ignored', name);
     return [];
   }),
+  // The others are for Windows, and an engine on Linux refuses them.
+  isolation: defineRule(allowValues('default'), () => []),
   privileged: defineRule(z.boolean(), (privileged) => ({ container: { privileged } })),
   logging: defineRule(
     allowKeys({ driver: z.string(), options: pairs }),

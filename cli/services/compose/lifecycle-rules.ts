@@ -2,6 +2,7 @@
 import { constants } from 'node:os';
 import { z } from 'zod';
 import { UNLIMITED } from '#protocol/tasks/spec/task-limits.ts';
+import { placement, translatePlacement } from './placement.ts';
 import {
   allowKeys,
   allowValues,
@@ -61,6 +62,7 @@ const gpus = allowKeys({
 }).refine(({ count = 0 }) => count > 0, { path: ['count'], message: 'give the number of GPUs' });
 const deploy = allowKeys({
   replicas: z.int(),
+  placement,
   restart_policy: allowKeys({
     condition: allowValues('none', 'on-failure', 'any'),
     max_attempts: positive,
@@ -101,7 +103,17 @@ export const lifecycleRules = {
   mem_limit: defineRule(mebibytes, (mem) => ({ limits: { mem } })),
   mem_reservation: defineRule(mebibytes, (mem) => (mem ? { resources: { mem } } : [])),
   pids_limit: defineRule(positive, (processes) => ({ limits: { processes } })),
-  deploy: defineRule(deploy, translateDeploy),
+  oom_kill_disable: defineRule(z.boolean(), (isDisabled, { service, refuse }) => {
+    // It concerns only the container's own limit.
+    const limit = service.mem_limit ?? service.deploy?.resources?.limits?.memory;
+    return isDisabled && Number(limit) > 0
+      ? refuse('not supported: a container is killed at its memory limit, so remove one of them')
+      : [];
+  }),
+  deploy: defineRule(deploy, (written, context) => [
+    translateDeploy(written),
+    ...translatePlacement(written.placement ?? {}, context),
+  ]),
 };
 
 /** Returns the values of the fields that no key has set in `written`. */

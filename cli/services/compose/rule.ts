@@ -39,7 +39,10 @@ export interface ComposeService {
   readonly links?: readonly string[];
   readonly depends_on?: Definitions<{ condition: string }>;
   readonly scale?: number;
-  readonly deploy?: { readonly replicas?: number };
+  readonly deploy?: {
+    readonly replicas?: number;
+    readonly resources?: { readonly limits?: { readonly memory?: string | number } };
+  };
 }
 
 /** What the translation must know of the machine that has the file. */

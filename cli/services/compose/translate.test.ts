@@ -214,6 +214,42 @@ test.each<[object, string]>([
   expect(translate(web).issues.map(({ path }) => path.slice(2).join('.'))).toEqual([key]);
 });
 
+test('placement constraints are obeyed', () => {
+  const constraints = [
+    ...['node.hostname != edge', 'node.labels.disk==ssd'],
+    ...['node.role == manager', 'node.platform.os == linux'],
+  ];
+  const placement = { constraints, max_replicas_per_node: 1, preferences: [{ spread: 'zone' }] };
+  const [web] = read({ deploy: { placement }, oom_kill_disable: true, isolation: 'default' });
+  expect(web!.constraints).toMatchObject([
+    { attribute: 'hostname', not: 'edge' },
+    { attribute: 'disk', equals: 'ssd' },
+  ]);
+});
+
+test.each([
+  [
+    { deploy: { placement: { constraints: ['node.id==2ivku8'] } } },
+    'deploy.placement.constraints.0',
+  ],
+  [
+    { deploy: { placement: { constraints: ['node.platform.os==windows'] } } },
+    'deploy.placement.constraints.0',
+  ],
+  [
+    { deploy: { replicas: 2, placement: { max_replicas_per_node: 1 } } },
+    'deploy.placement.max_replicas_per_node',
+  ],
+  [
+    { deploy: { resources: { reservations: { generic_resources: [{}] } } } },
+    'deploy.resources.reservations.generic_resources',
+  ],
+  [{ oom_kill_disable: true, mem_limit: '8388608' }, 'oom_kill_disable'],
+  [{ isolation: 'hyperv' }, 'isolation'],
+])('refuses the restriction %j', (web, key) => {
+  expect(translate(web).issues.map(({ path }) => path.slice(2).join('.'))).toEqual([key]);
+});
+
 test('an external secret is a named one, and x-secrets puts one into a variable', () => {
   const secrets = { key: { name: 'shop/key', external: true } };
   const web = { secrets: [{ source: 'key' }, { source: 'key', target: '/key' }] };
