@@ -15,7 +15,7 @@ export const programs = {
   },
   record: {
     cron: 'tests/cron/record.ts',
-    release: 'tests/operations/releases/record.sh',
+    release: 'tests/operations/releases/record.ts',
     slurm: 'tests/cluster/slurm/differential/record.ts',
   },
   /** Those that are no tier of test.mjs. */

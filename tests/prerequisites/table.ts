@@ -85,6 +85,7 @@ const table = {
       'tests/limits/',
       'tests/trust/',
       'tests/operations/unusual-hosts.',
+      'tests/operations/releases/',
       'tests/guest/',
       'tests/services/etcd/',
       'tests/services/images/',
@@ -191,7 +192,7 @@ const table = {
     download: ['the latest nats-server and nats, built with Go', ensureLatestNats],
   },
   'network tools': {
-    suites: HOST_SUITES,
+    suites: [...HOST_SUITES, 'tests/operations/releases/'],
     packages: {
       iproute2: 'ip',
       nftables: 'nft',

@@ -18,10 +18,15 @@ import { promisify } from 'node:util';
 import { findAddonDirectories, packInstallation } from '#supervisor/install/archives.ts';
 
 const COMMITS = {
+  '1.0.0': 'f6744b8a7908c18c8222beb7bc757e9e0b561d20',
+  '1.1.0': '7dc58e4b279f2efba8d500109f4aa4a2d3a99830',
+  '1.2.0': 'a7c812a9c11b1d310d01c214b39867e3253ccb40',
   '1.3.0': '1aafb4e8d77d3941edddac513da5e84c722a642f',
   '1.4.0': '0f09dac482484d93d4e2e51481e2497efdc039c1',
 };
-type EarlierRelease = keyof typeof COMMITS;
+export type EarlierRelease = keyof typeof COMMITS;
+/** Oldest first. */
+export const EARLIER_RELEASES = Object.keys(COMMITS) as EarlierRelease[];
 /** The release from which this checkout can be upgraded without a stop. */
 export const PREVIOUS_RELEASE = '1.4.0';
 
@@ -68,7 +73,8 @@ export function resolveRevision(revision: string): string {
   return COMMITS[revision as EarlierRelease] ?? revision;
 }
 
-async function pack(release: EarlierRelease, destination: string): Promise<string> {
+/** Writes the files of the release's commit into `directory`. Rejects as `buildEarlierRelease`. */
+export async function extractSources(release: EarlierRelease, directory: string): Promise<void> {
   const commit = COMMITS[release];
   // CI may run as another account than the one that made the clone.
   const git = (...args: string[]) => run('git', ['-c', 'safe.directory=*', ...args], { cwd: root });
@@ -78,13 +84,18 @@ async function pack(release: EarlierRelease, destination: string): Promise<strin
       cause,
     });
   });
+  await git('archive', '--output', join(directory, 'source.tar'), commit);
+  await run('tar', ['-xf', 'source.tar'], { cwd: directory });
+  rmSync(join(directory, 'source.tar'));
+  mkdirSync(join(directory, '.git'));
+  writeFileSync(join(directory, '.git/HEAD'), commit);
+}
+
+async function pack(release: EarlierRelease, destination: string): Promise<string> {
   // Not in the cache, because Node strips no types inside node_modules.
   const clone = mkdtempSync(join(tmpdir(), `mesozoo-${release}-`));
   try {
-    await git('archive', '--output', join(clone, 'source.tar'), commit);
-    await run('tar', ['-xf', 'source.tar'], { cwd: clone });
-    mkdirSync(join(clone, '.git'));
-    writeFileSync(join(clone, '.git/HEAD'), commit);
+    await extractSources(release, clone);
     await copyModules(join(clone, 'node_modules'));
     return await packInstallation(destination, clone);
   } finally {
@@ -116,5 +127,3 @@ async function install(directory: string): Promise<void> {
   symlinkSync(process.execPath, join(modules, 'node/bin/node'));
   await run('chmod', ['-R', 'a+rX', directory]);
 }
-
-if (import.meta.main) console.log((await buildEarlierRelease(PREVIOUS_RELEASE)).installation);
