@@ -349,6 +349,7 @@ export class Host<P extends HostedPorts> {
       stopNotes: processes.stopNotes,
       networks: processes.networks,
       images: processes.images,
+      keptContainers: processes.keptContainers,
       find: (sandbox) => processes.find(sandbox),
       signal: (identity, signal, to) => processes.signal(identity, signal, to),
       replaceFiles: (sandbox, files) => processes.replaceFiles?.(sandbox, files),

@@ -70,9 +70,17 @@ export interface ImageSpec extends Common {
     readonly hasInit: boolean;
     /** An image without a working directory starts in `/`, not in the sandbox. */
     readonly defaultsToRoot: boolean;
+    /** Set if the container outlasts the task, and this instance's next task starts it again. */
+    readonly keptFor?: KeptInstance | undefined;
   };
   readonly privileged: boolean;
   readonly parameters: DockerParameters;
+}
+
+export interface KeptInstance {
+  readonly service: string;
+  readonly index: string;
+  readonly owner: string | undefined;
 }
 
 /** A bubblewrap sandbox. */

@@ -239,6 +239,8 @@ export interface Processes {
   };
   /** `retain` removes all private networks but those with these keys, each once it is unused. */
   readonly networks?: { retain(keys: readonly string[]): void } | undefined;
+  /** `retain` removes the stopped containers of all services but these. */
+  readonly keptContainers?: { retain(services: readonly string[]): void } | undefined;
   /** `retain` lets the engine delete the local images of services, except those with these ids. */
   readonly images?: { retain(ids: readonly string[]): void } | undefined;
   /**

@@ -15,6 +15,7 @@ import type { ContainerUser } from './spec/container-user.ts';
 import { getReadinessCheck } from './spec/image-health-check.ts';
 import { findOverlapField, hasVolumes } from './spec/image-volumes.ts';
 import type { ResolvedImage } from './spec/images.ts';
+import { keepsContainer } from './spec/kept-container.ts';
 
 const MIN_READY_SECONDS = 1;
 /** Nothing but its survival shows that a program without a check has started. */
@@ -123,13 +124,15 @@ function resolve<Value>(written: OrAuto, automatic: Value): number | Value {
 }
 
 /**
- * Whether two versions must not run at once: they would share a volume or a fixed address, or the
- * service is a singleton.
+ * Whether two versions must not run at once: they would share a volume, a container or a fixed
+ * address, or the service is a singleton.
  */
 function stopsFirstByDefault(service: WrittenService): boolean {
   const { request, settings } = service;
   if (hasVolumes(service) || settings.singleton || settings.networks) return true;
   // A program that may end, and has no port, may be a migration, which must not run beside the next.
   const mayBeJob = settings.restart !== undefined && countPorts(request) === 0;
-  return mayBeJob && findOverlapField(settings) === undefined;
+  return (
+    (mayBeJob || keepsContainer(request.container)) && findOverlapField(settings) === undefined
+  );
 }

@@ -34,6 +34,7 @@ import { describeInterpolation, findReferenceErrors, type Interpolation } from '
 import { commandResources, hasOneCommand } from './spec/commands.ts';
 import { runAs } from './spec/container-user.ts';
 import { hasVolumes } from './spec/image-volumes.ts';
+import { keepsContainer } from './spec/kept-container.ts';
 import {
   findLifecycleErrors,
   type LifecycleSettings,
@@ -326,7 +327,8 @@ function buildDefaultReadiness(spec: ServiceSpec): ServiceSpec['readinessCheck']
 export function isExclusive(service: WrittenService): boolean {
   const { singleton, networks } = service.settings;
   if (singleton || networks) return true;
-  return hasVolumes(service) && resolveAuto(service).update.maxSurge === 0;
+  const hasFiles = hasVolumes(service) || keepsContainer(service.request.container);
+  return hasFiles && resolveAuto(service).update.maxSurge === 0;
 }
 
 /** Yields the settings that would run two processes where only one may run. */

@@ -20,6 +20,7 @@ import { Engine } from '#runtime/agent/containers/docker/engine.ts';
 import { DockerExec } from '#runtime/agent/containers/docker/exec.ts';
 import { ensureImage } from '#runtime/agent/containers/docker/images.ts';
 import { ContainerInventory } from '#runtime/agent/containers/docker/inventory.ts';
+import { KeptContainers } from '#runtime/agent/containers/docker/kept-containers.ts';
 import { post, withRetries } from '#runtime/agent/task-files/client.ts';
 import { getLoginSocketAddress, proveAccount } from '#runtime/auth/local-auth.ts';
 import { CertificateAuthority } from '#runtime/net/tls/authority.ts';
@@ -35,7 +36,12 @@ const ignore = () => undefined;
 describe('Docker', () => {
   const engine = new Engine(join(directory, 'docker.sock'));
   const { signal } = new AbortController();
-  const inventory = new ContainerInventory(engine, 'agent', log);
+  const inventory = new ContainerInventory(
+    engine,
+    'agent',
+    new KeptContainers('/nonexistent'),
+    log,
+  );
   // A retry would take the input of a later test.
   inventory.sweepLater = ignore;
 

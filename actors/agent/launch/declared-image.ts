@@ -1,7 +1,9 @@
 /** Makes a service's container run as its image declares, where a batch task's would not (decision 128). */
+import { keepsContainer } from '#protocol/services/spec/kept-container.ts';
 import { isWithin } from '#protocol/services/spec/mounts.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';
 import type { TaskPayload } from '../../shared/auth/seal.ts';
+import { getInstance } from '../model/attempt.ts';
 import type { AssignedTask } from '../model/task.ts';
 
 /** A plain task gets these from its agent, whatever it has inherited. */
@@ -10,9 +12,10 @@ const HOST_VARIABLES = ['HOSTNAME', 'TMPDIR'];
 /** Returns the spec of any other task unchanged. */
 export function withDeclaredImage(
   spec: LaunchSpec,
-  { info, volumes = [] }: AssignedTask,
+  task: AssignedTask,
   payload: TaskPayload | undefined,
 ): LaunchSpec {
+  const { info, owner, volumes = [] } = task;
   const { container, files = [] } = spec;
   if (container?.kind !== 'image' || payload?.containerUser === undefined) return spec;
   const { shell, value, uris = [], environment } = info.command!;
@@ -28,10 +31,12 @@ export function withDeclaredImage(
       environment?.variables.findLast((one) => one.name === name)?.value ?? payload.variables[name];
     if (written !== undefined) env[name] = written;
   }
+  const instance = keepsContainer(container) ? getInstance({ task }) : undefined;
   const declared = {
     user: payload.containerUser,
     hasInit: isShellCommand,
     defaultsToRoot: !isShellCommand && !(isOwnCommand && usesSandbox),
+    keptFor: instance && { ...instance, owner },
   };
   const startsInSandbox = isOwnCommand && hasUnmountedFile;
   return { ...spec, env, container: { ...container, declared, startsInSandbox } };

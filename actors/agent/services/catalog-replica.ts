@@ -15,14 +15,14 @@ import type { Registration } from '../master/registration.ts';
 export class CatalogReplica {
   private readonly registration: Pick<Registration, 'sendToMaster'>;
   private readonly proxy: ServiceProxy | undefined;
-  private readonly engine: Pick<Processes, 'networks' | 'images'>;
+  private readonly engine: Pick<Processes, 'networks' | 'images' | 'keptContainers'>;
   private catalog = EMPTY_CATALOG;
   private report = EMPTY_REPORT;
 
   constructor(
     registration: Pick<Registration, 'sendToMaster'>,
     proxy: ServiceProxy | undefined,
-    engine: Pick<Processes, 'networks' | 'images'> = {},
+    engine: Pick<Processes, 'networks' | 'images' | 'keptContainers'> = {},
   ) {
     this.registration = registration;
     this.proxy = proxy;
@@ -37,6 +37,7 @@ export class CatalogReplica {
     const { entries } = this.catalog;
     // A large catalog arrives in pages.
     if (this.catalog !== before && entries.length === names.length) {
+      this.engine.keptContainers?.retain(names);
       this.engine.networks?.retain(entries.flatMap(({ networks = [] }) => networks));
       this.engine.images?.retain(entries.flatMap(({ localImages = [] }) => localImages));
     }

@@ -122,6 +122,7 @@ export function buildDefaults({ limits }: Fragment): Fragment {
     Math.min(DEFAULT_RESOURCES[name], Number(limits?.[name] ?? UNLIMITED));
   return {
     count: 1,
+    restart: 'never',
     killGraceSeconds: STOP_GRACE_SECONDS,
     resources: { cpus: cap('cpus'), mem: cap('mem') },
     limits: { mem: UNLIMITED, processes: UNLIMITED },

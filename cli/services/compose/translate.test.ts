@@ -14,6 +14,7 @@ const local: LocalFacts = {
   createsHostPathByDefault: false,
   composeCommand: 'docker compose',
 };
+const KEEP_CONTAINER = { key: 'label', value: 'io.mesozoo.keep-container=true' };
 const pinned = [{ attribute: 'hostname', equals: 'here' }];
 
 /** The arguments have the form in which `docker compose config` prints them. */
@@ -36,9 +37,12 @@ function open(...args: Parameters<typeof translate>) {
   );
 }
 
-/** Returns the requests that `apply` would send. */
+/** Returns the requests that `apply` would send, without the parameter that all have. */
 function read(...args: Parameters<typeof translate>) {
-  return open(...args).readServices({});
+  const services = open(...args).readServices({});
+  for (const { container } of services)
+    expect(container!.parameters!.pop()).toEqual(KEEP_CONTAINER);
+  return services;
 }
 
 test('x-domains gives domains to a published port', () => {
@@ -156,13 +160,14 @@ test.each<[object, object]>([
   expect(read(web)[0]).toMatchObject(request);
 });
 
-test('a service without restart is restarted after a failure, unless another awaits its end', () => {
+test('a service without restart runs once, and every service keeps its container', () => {
   const web = { depends_on: { My_db: { condition: 'service_completed_successfully' } } };
-  expect(read(web)).toMatchObject([
-    { restart: 'on-failure', dependsOn: [{ service: 'shop-my-db', condition: 'completed' }] },
-    { restart: 'never', networks: { default: { aliases: ['My_db'] } } },
+  const container = { parameters: [KEEP_CONTAINER] };
+  expect(open(web).readServices({})).toMatchObject([
+    { restart: 'never', container, dependsOn: [{ service: 'shop-my-db', condition: 'completed' }] },
+    { restart: 'never', container, networks: { default: { aliases: ['My_db'] } } },
   ]);
-  expect(translate(web).notes).toEqual([expect.stringMatching(/^web will be restarted/)]);
+  expect(translate(web).notes).toEqual([]);
 });
 
 test.each([
@@ -303,7 +308,6 @@ test('the notes of a large file are as short as those of a small one', () => {
   expect(translate({}, topLevel).notes).toEqual([
     expect.stringMatching(/^ignored.*: cpu_shares$/),
     expect.stringMatching(/^not set.*V4 and 55 more$/),
-    expect.stringContaining('s4 and 55 more will be restarted'),
   ]);
 });
 

@@ -9,8 +9,9 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { getField } from '#protocol/services/interpolation/fields.ts';
 import { OPENING } from '#protocol/services/interpolation/syntax.ts';
 import { serviceFields } from '#protocol/services/service-file.ts';
+import { KEEP_CONTAINER_LABEL } from '#protocol/services/spec/kept-container.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
-import { NoteSummary, summarizeNames } from '../file/notes.ts';
+import { NoteSummary } from '../file/notes.ts';
 import { containerRules } from './container-rules.ts';
 import { addDomains, DOMAINS_KEY } from './domains.ts';
 import { dropIgnoredKeys } from './ignored-keys.ts';
@@ -27,6 +28,7 @@ import {
   type Rule,
   type RuleContext,
   refuseWith,
+  toParameters,
   toServiceName,
 } from './rule.ts';
 import { storageRules, toVolumeName } from './storage-rules.ts';
@@ -113,10 +115,7 @@ export function translateProject(written: Project, local: LocalFacts): Translati
     services.set(ownName, translateService({ project, name: key, local, note }, findings));
   }
   findings.issues.push(...addDomains(project[DOMAINS_KEY], services));
-  findings.notes.push(
-    ...summary.list().map((one) => `${one.note}: ${one.names}`),
-    ...addRestartPolicies(project, services),
-  );
+  findings.notes.push(...summary.list().map((one) => `${one.note}: ${one.names}`));
   // With a network, even an unused one, all services run on one agent.
   const { networks = { default: {} }, volumes = {} } = project;
   const ownVolumes = Object.keys(volumes).filter((key) => !volumes[key]?.external);
@@ -228,7 +227,7 @@ function translateService(
     origins.push({ name, key, fragment });
     return fragment;
   });
-  const written = mergeFragments(fragments);
+  const written = mergeFragments([...fragments, toParameters('label', KEEP_CONTAINER_LABEL)]);
   // The first entry only puts the written fields first.
   const result = { ...written, ...mergeFragments([buildDefaults(written), written]) };
   // To Compose, `${{` is plain text. A service file would take it for a reference.
@@ -248,24 +247,6 @@ function applyRule(rule: Rule, value: unknown, context: RuleContext): Fragment {
         : `this value is not supported (${path.join('.')}: ${message})`,
     );
   return fragment;
-}
-
-/** Sets `restart` where the file does not, and returns the notes that say so. */
-function addRestartPolicies(project: Project, services: ReadonlyMap<string, Fragment>): string[] {
-  const awaited = Object.values(project.services)
-    .flatMap(({ depends_on = {} }) => Object.entries(depends_on))
-    .filter(([, one]) => one?.condition === 'service_completed_successfully')
-    .map(([name]) => toServiceName(name));
-  const restarted: string[] = [];
-  for (const [name, service] of services) {
-    if (service.restart !== undefined) continue;
-    service.restart = awaited.includes(name) ? 'never' : 'on-failure';
-    if (service.restart !== 'never') restarted.push(name);
-  }
-  if (restarted.length === 0) return [];
-  return [
-    `${summarizeNames(restarted)} will be restarted after a failure; to prevent that, write restart: "no"`,
-  ];
 }
 
 function listIssues(error: z.ZodError | undefined): FieldIssue[] {

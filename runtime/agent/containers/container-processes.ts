@@ -55,6 +55,7 @@ import {
 } from './docker/engine-setup.ts';
 import { DockerExec } from './docker/exec.ts';
 import { fetchImage } from './docker/image-inspection.ts';
+import type { ContainerInventory } from './docker/inventory.ts';
 import { KeptImages } from './docker/kept-images.ts';
 import { type PreparationDeps, prepareContainer } from './docker/prepare-image.ts';
 import type { PrivateNetworks } from './docker/private-networks.ts';
@@ -75,6 +76,7 @@ export class ContainerProcesses extends LinuxProcesses {
   readonly engine: Engine;
   readonly networks: PrivateNetworks;
   readonly images: KeptImages;
+  readonly keptContainers: Pick<ContainerInventory, 'retain'>;
   readonly pulledImages: PulledImages;
   readonly runAsRoot: RunAsRoot;
   private readonly sandboxesRoot: string;
@@ -96,15 +98,10 @@ export class ContainerProcesses extends LinuxProcesses {
     super(root, log, cgroups);
     this.sandboxesRoot = resolve(root);
     const agent = `${hostname()}:${this.sandboxesRoot}`;
-    this.docker = createDockerDeps(
-      options,
-      agent,
-      join(this.sandboxesRoot, '.images'),
-      log,
-      this.closing.signal,
-    );
+    this.docker = createDockerDeps(options, agent, this.sandboxesRoot, log, this.closing.signal);
     this.engine = this.docker.engine;
     this.pulledImages = this.docker.pulled;
+    this.keptContainers = this.docker.inventory;
     this.networks = this.docker.networks;
     this.images = new KeptImages(this.docker.engine, agent, log);
     this.runAsRoot = this.trash.runAsRoot = createRunAsRoot(this.docker);
@@ -379,7 +376,7 @@ export class ContainerProcesses extends LinuxProcesses {
       super.launch(spec, done);
     }).catch(({ message }: Error) => ({ failure: message }));
     if ('failure' in launched) {
-      if (id !== undefined) await this.docker.inventory.remove(id);
+      if (id !== undefined) await this.docker.inventory.remove(id, created.kept?.key);
       return launched;
     }
     // A bubblewrap sandbox has no id in the engine, and runs as soon as its process does.

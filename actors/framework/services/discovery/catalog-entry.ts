@@ -108,7 +108,7 @@ function listUnready(placed: readonly Instance[], listed: readonly Instance[]): 
 /** An index with a volume keeps its name between its tasks, because it returns to the same ports. */
 function listAbsent(service: Service, placed: readonly Instance[]): Endpoint[] {
   const { name, stableLocations, volatile } = service;
-  // Only a service with volumes has these, once one of its instances has had ports.
+  // Only a service with volumes or kept containers has these, once one of its instances has had ports.
   if (stableLocations === undefined) return [];
   const absent = new Set(volatile.indexes).difference(new Set(placed.map(({ index }) => index)));
   const version = getTargetVersion(service).number;

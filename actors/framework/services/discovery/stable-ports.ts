@@ -1,11 +1,13 @@
 /**
  * Remembers the ports of each index that has a volume, because a replicated store keeps the
- * addresses of its members in its data (decision 94).
+ * addresses of its members in its data (decision 94). So does an index that keeps its container,
+ * whose port bindings cannot change.
  */
 
 import type { PortClaim, ServiceHost } from '#actors/client/system/service-host.ts';
 import { isExclusive } from '#protocol/services/service-spec.ts';
 import { hasVolumes, withImageVolumes } from '#protocol/services/spec/image-volumes.ts';
+import { keepsContainer } from '#protocol/services/spec/kept-container.ts';
 import { listVolumes } from '#protocol/services/spec/volumes.ts';
 import {
   getPlaceId,
@@ -46,10 +48,10 @@ export function* listPortWarnings(service: Service): Generator<string> {
 }
 
 function listStableLocations(host: ServiceHost, service: Service): StableLocation[] {
-  const versions = listLiveVersions(service).filter(
-    (version) => hasVolumes(version) && isExclusive(version),
-  );
-  if (versions.length === 0) return [];
+  const exclusive = listLiveVersions(service).filter(isExclusive);
+  const versions = exclusive.filter(hasVolumes);
+  const hasContainers = exclusive.some(({ request }) => keepsContainer(request.container));
+  if (versions.length === 0 && !hasContainers) return [];
   const byIndex = new Map(service.stableLocations?.map((one) => [one.index, one]));
   for (const { index, location } of listInstances(service)) {
     if (location === undefined || location.ports.length === 0) continue;
@@ -59,6 +61,7 @@ function listStableLocations(host: ServiceHost, service: Service): StableLocatio
     const isKept = known?.agentId === agentId && !startsWith(ports, known.ports);
     byIndex.set(index, { index, agentId, address, ports: isKept ? known.ports : ports });
   }
+  if (hasContainers) return [...byIndex.values()];
   return [...byIndex.values()].filter(({ index, agentId }) =>
     versions
       .flatMap((version) => listVolumes(withImageVolumes(version), index)!)

@@ -49,6 +49,7 @@ const checks: Record<keyof Contents, Check<unknown>> = {
     }),
     memBytes: optional(anyNumber),
     stopSignal: optional(anyText),
+    kept: optional(record({ key: anyText, startedAt: optional(anyText) })),
   }),
   started: record({ pid: integer(), address: anyText }),
   end: union('kind', {

@@ -7,11 +7,17 @@ import { ContainerCheckpoint } from './checkpoint.ts';
 import { Container } from './container.ts';
 import { Engine } from './engine.ts';
 import { ContainerInventory } from './inventory.ts';
+import { KeptContainers } from './kept-containers.ts';
 
 test('a container whose relay ends in a shutdown is lost, without a word from the engine', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-container-'));
   const engine = new Engine(join(directory, 'stopped.sock'));
-  const inventory = new ContainerInventory(engine, 'agent', log);
+  const inventory = new ContainerInventory(
+    engine,
+    'agent',
+    new KeptContainers('/nonexistent'),
+    log,
+  );
   onTestFinished(() => {
     inventory.close();
     rmSync(directory, { recursive: true });

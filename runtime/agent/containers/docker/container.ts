@@ -59,7 +59,7 @@ export interface Relay {
 
 export class Container {
   /**
-   * Resolves when the container has been removed, or the engine has been unavailable for too long.
+   * Resolves when the container has been removed or kept, or the engine has been unavailable for too long.
    */
   readonly ended: Promise<ProcessEnd>;
   /** Resolves when the container has started, or never will. */
@@ -255,7 +255,7 @@ export class Container {
         reason: String(error),
       });
     }
-    await this.deps.inventory.remove(this.id);
+    await this.deps.inventory.remove(this.id, this.created?.kept?.key);
     return end;
   }
 
@@ -312,8 +312,9 @@ export class Container {
       });
       return undefined;
     }
-    // The prelude failed, or the relay was killed.
-    if (state.Status === 'created')
+    // The prelude failed, or the relay was killed. A kept container still has its last exit code.
+    const lastStart = this.created?.kept?.startedAt;
+    if (state.Status === 'created' || (lastStart !== undefined && state.StartedAt === lastStart))
       return relayEnd.kind === 'exited' ? relayEnd : { kind: 'vanished' };
     // A program may also exit with this code. If the relay has not exited normally either, as after
     // a crash of the host, we assume that nobody has seen the exit.
@@ -339,13 +340,18 @@ export class Container {
       : { kind: 'signalled', signal, ...details };
   }
 
-  private async ranOutOfMemory({ OOMKilled, ExitCode }: Inspected['State']): Promise<boolean> {
+  private async ranOutOfMemory(state: Inspected['State']): Promise<boolean> {
+    const { OOMKilled, ExitCode, StartedAt = '' } = state;
     // The container has no memory limit that it could have exceeded.
     if (this.created?.memBytes === undefined) return false;
     if (OOMKilled || ExitCode !== KILLED || this.endingSignal !== undefined) return OOMKilled;
+    // A kept container also has the events of its earlier runs.
+    const since = Date.parse(StartedAt) / 1000 || 1;
     const until = (Date.now() + LATE_EVENT_MS) / 1000;
     const query = encodeFilters({ container: [this.id], event: ['oom'] });
-    const events = await this.deps.engine.stream(`GET /events?since=1&until=${until}&${query}`);
+    const events = await this.deps.engine.stream(
+      `GET /events?since=${since}&until=${until}&${query}`,
+    );
     return (await text(events)) !== '';
   }
 

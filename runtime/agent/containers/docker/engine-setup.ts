@@ -1,7 +1,9 @@
 /** Sets up an agent's use of the Docker engine. */
+import { join } from 'node:path';
 import type { Logger } from '#actors/ports/actor.ts';
 import { Engine } from './engine.ts';
 import { ContainerInventory } from './inventory.ts';
+import { KeptContainers } from './kept-containers.ts';
 import type { PreparationDeps } from './prepare-image.ts';
 import { PrivateNetworks } from './private-networks.ts';
 import { type EngineProfile, EngineProfiler } from './profile.ts';
@@ -22,16 +24,17 @@ export interface ContainerOptions {
 export function createDockerDeps(
   options: ContainerOptions,
   agent: string,
-  imagesFile: string,
+  sandboxesRoot: string,
   log: Logger,
   closed: AbortSignal,
 ): PreparationDeps {
   const { dockerSocket, engineOutageMs = ENGINE_OUTAGE_MS } = options;
   const engine = new Engine(dockerSocket);
-  const inventory = new ContainerInventory(engine, agent, log);
+  const kept = new KeptContainers(join(sandboxesRoot, '.containers'));
+  const inventory = new ContainerInventory(engine, agent, kept, log);
   const networks = new PrivateNetworks(engine, inventory, log);
   const profiler = new EngineProfiler(engine, options.acceptsAnyEngine === true);
-  const pulled = new PulledImages(engine, imagesFile, log);
+  const pulled = new PulledImages(engine, join(sandboxesRoot, '.images'), log);
   return { engine, pulled, profiler, inventory, networks, log, engineOutageMs, closed };
 }
 

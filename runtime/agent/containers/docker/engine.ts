@@ -12,6 +12,7 @@ import {
   type Checked,
   flag,
   matching,
+  optional,
   record,
   requireValid,
 } from '#protocol/core/checks.ts';
@@ -46,7 +47,13 @@ export class EngineError extends MesozooError {
 
 /** The fields of `docker inspect` that the agent uses. */
 export const inspected = record({
-  State: record({ Status: anyText, Running: flag, ExitCode: anyNumber, OOMKilled: flag }),
+  State: record({
+    Status: anyText,
+    Running: flag,
+    ExitCode: anyNumber,
+    OOMKilled: flag,
+    StartedAt: optional(anyText),
+  }),
 });
 export type Inspected = Checked<typeof inspected>;
 /** The id of a container or of an exec, which becomes part of routes. */

@@ -13,9 +13,10 @@ import { findProgram } from '../../linux/programs.ts';
 import type { LaunchContext, PreparedLaunch } from '../launch/prepared.ts';
 import type { ContainerDeps } from './container.ts';
 import { createBody } from './create-body.ts';
-import type { EngineError } from './engine.ts';
+import { type EngineError, inspected } from './engine.ts';
 import { chooseUserMode, shareSandbox } from './image-user.ts';
 import { ensureImage } from './images.ts';
+import { toInstanceKey, toKeptBody } from './kept-containers.ts';
 import type { PrivateNetworks } from './private-networks.ts';
 import type { EngineProfiler } from './profile.ts';
 import type { PulledImages } from './pulled-images.ts';
@@ -63,24 +64,40 @@ export async function prepareContainer(
   if (container.declared)
     await prepareVolumes({ engine, inventory }, container.image, userMode, context);
   const { labels } = inventory;
-  const body = createBody(spec, container, {
+  const instance = container.declared?.keptFor;
+  const key = instance && toInstanceKey(instance);
+  const taskBody = createBody(spec, container, {
     profile,
     image,
     account,
     userMode,
-    work,
+    work: key ? inventory.kept.getWorkLink(key) : work,
     labels,
     cgroupParent: context.cgroupParent,
     mounts,
   });
+  const networkKeys = container.attachment?.networks.map((one) => one.key);
+  const body = key ? toKeptBody(taskBody, key, [image.Id, networkKeys]) : taskBody;
   const warning = await explainWritableSubmounts(engine, body.HostConfig);
-  const create = () => networks.createContainer(spec.sandbox, body, container);
-  const id = await create().catch(async (error: EngineError) => {
-    if (error.status !== 404) throw error;
-    // An agent of this engine may have removed the image since we found it.
-    await ensureImage({ engine, pulled }, container, signal);
-    return create();
-  });
+  const reusedId = key && (await inventory.reuse(spec.sandbox, body.Labels));
+  const create = () => networks.createContainer(spec.sandbox, body, container, reusedId);
+  let id = reusedId;
+  let startedAt: string | undefined;
+  try {
+    if (key) inventory.kept.add(key, work);
+    if (id)
+      startedAt = (await engine.request(`GET /containers/${id}/json`, { reply: inspected })).State
+        .StartedAt;
+    id = await create().catch(async (error: EngineError) => {
+      if (error.status !== 404) throw error;
+      // An agent of this engine may have removed the image since we found it.
+      await ensureImage({ engine, pulled }, container, signal);
+      return create();
+    });
+  } catch (error) {
+    if (reusedId) await inventory.remove(reusedId, key);
+    throw error;
+  }
   const { network, published } = container;
   return {
     created: {
@@ -88,6 +105,7 @@ export async function prepareContainer(
       hasInit: body.HostConfig.Init,
       stopSignal: image.Config?.StopSignal || undefined,
       memBytes: body.HostConfig.Memory,
+      kept: key === undefined ? undefined : { key, startedAt },
     },
     spec: {
       ...spec,

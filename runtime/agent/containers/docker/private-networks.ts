@@ -26,6 +26,7 @@ const network = record({
   Labels: nullish(table(anyText)),
   IPAM: record({ Config: nullish(list(record({ Subnet: nullish(anyText) }))) }),
 });
+const containerStates = list(record({ State: nullish(anyText) }));
 type Network = Checked<typeof network>;
 type CreateBody = { readonly HostConfig: object };
 
@@ -56,20 +57,24 @@ export class PrivateNetworks {
     this.log = log;
   }
 
-  /** Like `ContainerInventory.create`, on the networks that the task may join. */
+  /** Like `ContainerInventory.create`, on the networks that the task may join. `reusedId` only joins them. */
   async createContainer(
     sandbox: string,
     body: CreateBody,
     { attachment, network }: ImageSpec,
+    reusedId?: string,
   ): Promise<string> {
     if (attachment === undefined) {
       await this.requirePublic(network);
-      return this.inventory.create(sandbox, body);
+      return reusedId ?? this.inventory.create(sandbox, body);
     }
     this.hasNetworks = true;
     this.attaching.add(sandbox);
     try {
-      return await this.createAttached(sandbox, body, await this.listEndpoints(attachment));
+      const endpoints = await this.listEndpoints(attachment);
+      if (reusedId === undefined) return await this.createAttached(sandbox, body, endpoints);
+      for (const endpoint of endpoints) await this.reconnect(reusedId, endpoint);
+      return reusedId;
     } finally {
       this.attaching.delete(sandbox);
       // An application may have been removed during the launch.
@@ -121,15 +126,27 @@ export class PrivateNetworks {
       NetworkingConfig: { EndpointsConfig: { [first!.name]: first!.config } },
     });
     try {
-      for (const { name, config } of others)
-        await this.engine.request(`POST /networks/${name}/connect`, {
-          body: { Container: id, EndpointConfig: config },
-        });
+      for (const endpoint of others) await this.connect(id, endpoint);
       return id;
     } catch (error) {
       await this.inventory.remove(id);
       throw error;
     }
+  }
+
+  private connect(id: string, { name, config }: NetworkEndpoint): Promise<void> {
+    const body = { Container: id, EndpointConfig: config };
+    return this.engine.request(`POST /networks/${name}/connect`, { body });
+  }
+
+  /** A stopped container refers to its network by an id, which `mesozoo down` and `up` replace. */
+  private async reconnect(id: string, endpoint: NetworkEndpoint): Promise<void> {
+    const body = { Container: id, Force: true };
+    // This fails if an earlier launch has ended between the two steps.
+    await this.engine
+      .request(`POST /networks/${endpoint.name}/disconnect`, { body })
+      .catch(() => undefined);
+    await this.connect(id, endpoint);
   }
 
   private async ensure({ key, label, isInternal }: AttachedNetwork): Promise<Network> {
@@ -199,8 +216,8 @@ export class PrivateNetworks {
       if (this.attaching.size > 0) return;
       // The engine would remove the network of a container that has not started yet.
       const route = `GET /containers/json?all=1&${encodeFilters({ network: [Name] })}`;
-      const containers = await engine.request(route, { ...options, reply: list(record({})) });
-      if (containers.length > 0) this.sweepLater();
+      const containers = await engine.request(route, { ...options, reply: containerStates });
+      if (containers.some(({ State }) => State !== 'exited')) this.sweepLater();
       else await engine.find(`DELETE /networks/${Id}`, options);
     }
   }

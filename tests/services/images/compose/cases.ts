@@ -110,7 +110,7 @@ networks: { backnet: { internal: true }, frontnet: { driver: bridge } }`,
       backend: 'get db:5432/log db:5432/password; cat /run/secrets/db-password',
       proxy: 'try get db:5432/log',
     },
-    onHost: 'last 127.0.0.1:80/log; try outside 80',
+    onHost: 'get 127.0.0.1:80/log; try outside 80',
     shows: 'failed: get db:5432/log',
   },
   {
@@ -126,7 +126,7 @@ services:
     files: { 'frontend/Dockerfile': 'ARG TAG\nFROM app:$TAG\nENV BUILT=yes\n' },
     crashes: 'frontend',
     inside: { frontend: 'echo $BUILT; ls; cat modules/library' },
-    onHost: 'last 127.0.0.1:8003/log; docker ps -qf name=built-frontend -f health=none | wc -l',
+    onHost: 'get 127.0.0.1:8003/log; docker ps -qf name=built-frontend -f health=none | wc -l',
     shows: 'yes\nDockerfile\nmodules\nfrom the image',
   },
   {
@@ -151,7 +151,7 @@ volumes: { shared: }
 secrets: { token: { environment: TOKEN } }`,
     crashes: 'api',
     inside: { api: 'grep -o " /shared [^ ]* r." /proc/mounts' },
-    onHost: 'get 127.0.0.1:8004/schema',
+    onHost: 'get 127.0.0.1:8004/schema 127.0.0.1:8004/log',
     shows: 'schema 1 from-dotenv\nschema 2 from-dotenv\n',
   },
   {
@@ -210,7 +210,7 @@ services:
     },
     crashes: 'web',
     inside: { web: 'env | grep -E "^(A_|two|TOKEN|TMPDIR|HOSTNAME|HOME|PATH)" | sort' },
-    onHost: 'last 127.0.0.1:8006/log',
+    onHost: 'get 127.0.0.1:8006/log',
     shows: 'A_OVERRIDE=1\nA_TEMPLATE=${{ index }} $$ $PORT0',
   },
   {
@@ -234,7 +234,7 @@ services:
     // The container counts the datagrams that reach a closed port.
     onHost: `bash -c 'echo >/dev/udp/127.0.0.1/5353'
       docker exec $(docker ps -qf label=role=dns) grep -qE '^Udp: [0-9]+ [1-9]' /proc/net/snmp
-      for port in 8007 8017 8018; do last 127.0.0.1:$port/log; try outside $port; done`,
+      for port in 8007 8017 8018; do get 127.0.0.1:$port/log; try outside $port; done`,
     shows: 'failed: outside 8007\nstarted 2 as 0\nworked: outside 8017',
   },
   {

@@ -78,6 +78,7 @@ services:
     command: [sh, -c, "mkdir -p /store/$$HOSTNAME; exec serve 80 /store/$$(hostname)"]
     healthcheck: { test: wget -q --spider $$HOSTNAME/log, interval: 1s, retries: 60 }
     labels: [named=yes]
+    restart: always
     deploy: { replicas: 2 }
     volumes: [/store]`,
       });
@@ -101,7 +102,6 @@ services:
 services:
   backup:
     image: proxy:1
-    restart: "no"
     command: [sh, -c, 'cat /in/*/file >/out/seen; for d in /in /in/* /labelled/a*; do ! touch "$$d/new" || echo $$d; done >/out/written']
     volumes:
       - ./media:/in:ro
@@ -219,4 +219,66 @@ networks: { default: { ipam: { config: [{ subnet: 172.20.0.0/24 }] } } }`,
     expect(output).toContain('Run: docker compose -f prod.yaml -p other --profile site build web');
     expect(JSON.stringify(await host.request('service.list'))).not.toContain('other');
   });
+});
+
+// It stops the cluster, so it runs after the others.
+test('a restart keeps the files of a container, and a command without restart runs once', {
+  timeout: 900_000,
+}, async () => {
+  const cwd = host.write('kept', {
+    'compose.yaml': `
+x-base: &base
+  image: proxy:1
+  command: [sh, -c, "cat /run/secrets/row >>/tmp/rows; exec serve 80 /tmp"]
+  healthcheck: { test: wget -q --spider 127.0.0.1/rows, interval: 1s, retries: 60 }
+  restart: always
+  labels: [kept=yes]
+  secrets: [row]
+services:
+  bridged: { <<: *base, network_mode: bridge, ports: ["8031:80"] }
+  counter:
+    <<: *base
+    ports: ["8030:80"]
+    networks: [default, second]
+    volumes: [up:/uploads]
+networks: { second: }
+secrets: { row: { file: row } }
+volumes: { up: }`,
+    row: 'row\n',
+    'once.yaml': `
+services:
+  migrate:
+    image: proxy:1
+    command: [sh, -c, "echo applied >>/uploads/log; exit 1"]
+    volumes: [up:/uploads]
+volumes: { up: { name: kept-up, external: true } }`,
+  });
+  const run = (script: string) => host.shell(script, { cwd });
+  const exec = (script: string) =>
+    run(`docker exec $(docker ps -qf name=kept-counter) sh -c '${script}'`);
+  const expectRows = (count: number) =>
+    vi.waitFor(async () => {
+      for (const port of [8030, 8031])
+        expect(await run(`curl -fsm30 127.0.0.1:${port}/rows`)).toBe('row\n'.repeat(count));
+    }, POLLING);
+  await run('mesozoo service apply compose.yaml');
+  await run('docker kill $(docker ps -qf label=kept)');
+  await expectRows(2);
+  await run('mesozoo service restart -f compose.yaml');
+  await expectRows(3);
+  await host.shell('mesozoo down; mesozoo up --detach --no-example');
+  await expectRows(4);
+  expect(await exec('ls /sys/class/net; wget -Y off -qO- counter/rows | wc -l')).toBe(
+    'eth0\neth1\nlo\n4\n',
+  );
+
+  await run('! mesozoo service apply --compose once.yaml -p once');
+  expect(await host.request('service.status', { name: 'once-migrate' })).toMatchObject({
+    state: 'failed',
+  });
+  expect(await exec('cat /uploads/log')).toBe('applied\n');
+
+  await run('mesozoo service rm -f compose.yaml; mesozoo service apply compose.yaml');
+  await expectRows(1);
+  expect(await run('docker ps -aqf label=kept | wc -l')).toBe('2\n');
 });

@@ -8,7 +8,7 @@ import type { ComposeCase } from './cases.ts';
 
 export const POLLING = { timeout: 90_000, interval: 1500 };
 
-/** `last` is for a log in the container's own files, which only Compose keeps after a crash. */
+/** `last` is for a log whose earlier lines depend on the replica, or on an anonymous volume. */
 const FUNCTIONS = `
 get() { busybox timeout 10 busybox wget -Y off -qO- "$@"; }
 last() { text=$(get "$1"); echo "$text" | tail -n 1; }
@@ -23,6 +23,7 @@ const commands = {
 
 interface Container {
   readonly Id: string;
+  readonly Names: readonly string[];
   readonly Labels: Readonly<Record<string, string>>;
 }
 
@@ -62,6 +63,10 @@ export class RunningProject {
       const ids = (await this.listContainers()).map(({ id }) => id);
       await this.shell(down);
       expect((await this.listAll()).filter(({ Id }) => ids.includes(Id))).toEqual([]);
+      await vi.waitFor(async () => {
+        const stopped = await this.host.docker('ps', '--all', '--quiet', '--no-trunc');
+        expect(ids.filter((id) => stopped.includes(id))).toEqual([]);
+      }, POLLING);
       await this.up(2);
       yield 'up again';
     } finally {
@@ -111,10 +116,10 @@ export class RunningProject {
   /** Lists the project's running containers, by the name of their service in the Compose file. */
   private async listContainers(): Promise<{ service: string; id: string }[]> {
     const tasks = this.system === 'mesozoo' ? await this.listTasks() : new Map<string, string>();
-    const findService = ({ Labels }: Container) =>
+    const findService = ({ Labels, Names }: Container) =>
       Labels['com.docker.compose.project.working_dir'] === this.cwd
         ? Labels['com.docker.compose.service']
-        : tasks.get(Labels['mesozoo.attempt']?.split('.')[0] ?? '');
+        : tasks.get(/^\/mesozoo-([^.]*)/.exec(Names[0]!)?.[1] ?? '');
     return (await this.listAll())
       .map((one) => ({ service: findService(one) ?? '', id: one.Id }))
       .filter(({ service }) => service !== '')
