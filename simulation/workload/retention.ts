@@ -49,6 +49,8 @@ export class RetentionWorkload implements Workload {
   private readonly tasks = new Map<string, Submitted>();
   /** Includes the elements of arrays. */
   private readonly createdIds = new Set<string>();
+  /** The tasks that have lost their hosts so often that they wait for their owner. */
+  private readonly heldIds = new Set<string>();
   private readonly hasWrongClocks: boolean;
   /** The description of each record and sandbox at the last sample, with the id of its task. */
   private kept = new Map<string, string>();
@@ -81,7 +83,9 @@ export class RetentionWorkload implements Workload {
         const task = this.tasks.get(taskId);
         if (task) task.createdAtMs = world.nowMs;
       },
-      onState: (taskId, { state }) => {
+      onState: (taskId, { state, chart }) => {
+        if (chart?.held) this.heldIds.add(taskId);
+        else this.heldIds.delete(taskId);
         const task = this.tasks.get(taskId);
         if (task && isFinal(state))
           task.endedAtMs = task.sentAtMs + (state === 'TASK_FINISHED' ? task.runMs : 0);
@@ -98,7 +102,7 @@ export class RetentionWorkload implements Workload {
   }
 
   probe(): void {
-    // The samples go on.
+    for (const taskId of this.heldIds) this.publish('task.release', { taskId });
   }
 
   isDone(): boolean {
@@ -162,8 +166,11 @@ export class RetentionWorkload implements Workload {
     this.tasks.set(deriveTaskId(key, LOCAL_USER), task);
     const resources = { cpus: 0.1, mem: 32 };
     const request = { name: 'job', command: `sleep ${seconds}`, idempotencyKey: key, resources };
-    const subject = createSubjects(CLUSTER).endpoint('task.submit');
-    this.connection.publish(subject, encode({ ...request, ...more }, 'json'));
+    this.publish('task.submit', { ...request, ...more });
     return task;
+  }
+
+  private publish(endpoint: 'task.submit' | 'task.release', body: Record<string, unknown>): void {
+    this.connection.publish(createSubjects(CLUSTER).endpoint(endpoint), encode(body, 'json'));
   }
 }
