@@ -75,9 +75,15 @@ export interface Client {
   wait(task: TaskReference, options?: WaitOptions): Promise<TaskSummary>;
   /** Like `wait`. The results are in the order of `tasks`, without duplicates. */
   waitAll(tasks: readonly TaskReference[], options?: WaitOptions): Promise<TaskSummary[]>;
-  /** Returns what the last attempt has written to one stream (default: stdout) so far, as UTF-8. */
+  /**
+   * Returns what the last attempt has written to one stream (default: stdout) so far, as UTF-8. Fails
+   * with NO_OUTPUT if a part is gone.
+   */
   output(task: TaskReference, options?: OutputOptions): Promise<string>;
-  /** Yields the output of both streams, or of one, from its start until the task has ended. */
+  /**
+   * Yields the output of both streams, or of one, from its start until the task has ended. It then
+   * fails with NO_OUTPUT if a part was gone.
+   */
   follow(task: TaskReference, options?: OutputOptions): AsyncIterable<OutputChunk>;
   /**
    * Yields a task's current state and then its changes, up to its final state. Without a task, it

@@ -13,11 +13,12 @@ import type { Registration } from './master/registration.ts';
 import type { Attempt } from './model/attempt.ts';
 import type { UptimeRecord } from './model/run-time.ts';
 import type { Status } from './model/status.ts';
+import { DiskGuard } from './resources/disk-guard.ts';
 import { DiskLimitEnforcer } from './resources/disk-limits.ts';
 import type { HostMonitor } from './resources/host-monitor.ts';
 import type { Lender } from './resources/lender.ts';
 import { OomRanks } from './resources/oom-ranks.ts';
-import { Retention, type RetentionDeps } from './resources/retention.ts';
+import { Retention, type RetentionDeps, type Shortage } from './resources/retention.ts';
 import type { SandboxGarbageCollector } from './resources/sandbox-gc.ts';
 import { UsageMonitor, type UsageReport } from './resources/usage-monitor.ts';
 
@@ -49,6 +50,7 @@ export class Housekeeping {
   private readonly monitor: UsageMonitor;
   private readonly diskLimits: DiskLimitEnforcer;
   private readonly oomRanks: OomRanks;
+  private readonly diskGuard: DiskGuard;
   private readonly retention: Retention;
   private timer: Timer | undefined;
   /**
@@ -59,11 +61,14 @@ export class Housekeeping {
   private reportedLendableCpus = 0;
   private hadUsage = false;
   private idleTicks = 0;
+  /** What the disk lacked at the last tick, after the caches had given way. */
+  private missingBytes = 0;
 
   constructor(deps: HousekeepingDeps) {
     const { clock, processes, attempts } = deps;
     this.deps = deps;
-    this.retention = new Retention(deps);
+    this.diskGuard = new DiskGuard(deps);
+    this.retention = new Retention(deps, () => this.findShortage());
     this.monitor = new UsageMonitor(clock, attempts.runner);
     this.oomRanks = new OomRanks(processes, attempts);
     this.diskLimits = new DiskLimitEnforcer(processes, clock, attempts);
@@ -83,6 +88,7 @@ export class Housekeeping {
 
   stop(): void {
     this.timer?.cancel();
+    this.diskGuard.stop();
     this.lending?.timer?.cancel();
   }
 
@@ -113,10 +119,19 @@ export class Housekeeping {
     // Records that nobody waits for, such as acknowledgements, are otherwise only buffered.
     journal.commit(true);
     sandboxes.killOrphans(log);
-    sandboxes.collect();
+    this.diskGuard.check();
+    this.missingBytes = files?.reclaimDisk() ?? 0;
+    sandboxes.collect(this.missingBytes > 0);
     this.deps.artifacts?.checkAdopted();
-    this.retention.reclaimDisk(files?.reclaimDisk() ?? 0);
     this.retention.askIfDue();
+  }
+
+  private findShortage(): Shortage | undefined {
+    const space = this.missingBytes > 0 ? this.deps.files!.measureDisk() : undefined;
+    if (space === undefined || this.deps.sandboxes.hasFiller()) return undefined;
+    const { freeBytes, lowBytes, headroomBytes } = space;
+    const missingBytes = lowBytes - freeBytes - this.diskGuard.countUnrequestedBytes(space);
+    return missingBytes > 0 ? { missingBytes, isUrgent: freeBytes < headroomBytes } : undefined;
   }
 
   private sampleUsage(): void {

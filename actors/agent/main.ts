@@ -257,7 +257,7 @@ void runProcess({
           return found;
         };
         let total = detectAndLimit();
-        const { outputDays, outputMib = Math.max(1024, total.disk / 4) } = config;
+        const { outputDays, outputMib } = config;
         const listOwnGpus = () => detection.current.gpus?.own ?? [];
         const getBridgeAddress = () => addresses.bridgeAddress ?? addresses.hostAddress;
         const describeHost = () => ({
@@ -304,7 +304,8 @@ void runProcess({
             warningMsMax: config.warningSecondsMax * 1000,
             starvationMs: config.starvationSeconds * 1000,
             sandboxRetentionMs: outputDays * DAY_MS,
-            sandboxBytesMax: outputMib * 1024 ** 2,
+            sandboxBytesMax: (outputMib ?? Number.POSITIVE_INFINITY) * 1024 ** 2,
+            lowDiskSandboxBytesMax: (outputMib ?? Math.max(1024, total.disk / 4)) * 1024 ** 2,
           },
           version,
           dataDirectory: resolve(config.data),

@@ -46,18 +46,20 @@ export interface UriFetch {
   readonly timeoutMs: number | undefined;
 }
 
-/**
- * Discards the oldest output of attempts, even while the agent is down. Output that a client is
- * reading is kept while there is space.
- */
+/** Discards the oldest output of attempts, even while the agent is down. */
 export interface OutputRotation {
-  /** Also called for a recovered attempt. */
-  started(attemptId: string): void;
-  /** Returns how many bytes the attempt wrote. */
+  /** Also called for a recovered attempt. `keepBytes` replaces the agent's setting. */
+  start(attemptId: string, keepBytes?: number): void;
+  /** Called for every attempt, rotated or not. Returns how many bytes it wrote. */
   ended(attemptId: string): { readonly stdoutBytes: number; readonly stderrBytes: number };
-  /** A client is about to read the output from the beginning. The attempt need not have started. */
-  followed(attemptId: string): void;
-  read(attemptId: string, stream: 'stdout' | 'stderr', offset: number): void;
+}
+
+export interface DiskSpace {
+  readonly freeBytes: number;
+  /** With less free space, the agent deletes unused data early. */
+  readonly lowBytes: number;
+  /** The free space that is left to the journal and to the other processes of the host. */
+  readonly headroomBytes: number;
 }
 
 /** Directories that ended attempts have left, for their garbage collection. */
@@ -101,6 +103,8 @@ export interface TaskFiles {
    * Evicts cached downloads if disk space is low. Returns how many bytes still have to be freed.
    */
   reclaimDisk(): number;
+  /** Reads the space on the disk of the sandboxes; undefined if that fails. */
+  measureDisk(): DiskSpace | undefined;
   /** Named by `DeclaredArtifacts.submission`. */
   readonly artifacts?: KeptDirectories | undefined;
   readonly rotation: OutputRotation;
@@ -115,6 +119,7 @@ export function wrapTaskFiles(files: TaskFiles, input: (call: () => void) => voi
     fetch: (place, done) => files.fetch(place, (result) => input(() => done(result))),
     fetchUris: (fetch, done) => files.fetchUris(fetch, (failure) => input(() => done(failure))),
     reclaimDisk: () => files.reclaimDisk(),
+    measureDisk: () => files.measureDisk(),
     artifacts: files.artifacts && {
       ...files.artifacts,
       measure: (names, done) =>

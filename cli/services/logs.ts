@@ -88,9 +88,9 @@ export async function printLogs(
       if (errors.length > 0) throw errors[0];
       for (const one of select(status)) if (!readers.has(one.taskId!)) start(one, { signal });
     }
-    await Promise.all(readers.values());
+    const results = await Promise.all(readers.values());
     context.report(`mesozoo: ${name} was removed`);
-    return exitCodes.ok;
+    return results.includes(false) ? exitCodes.failed : exitCodes.ok;
   });
 }
 
@@ -110,7 +110,7 @@ function selectPrevious(
   return recent.sort((a, b) => a.index - b.index);
 }
 
-/** Returns false, after reporting why, if the output cannot be read. Throws NOT_ALLOWED. */
+/** Returns false, after reporting why, if the output cannot be read or has a gap. Throws NOT_ALLOWED. */
 export async function readLines(
   context: Context,
   taskId: string,
@@ -118,6 +118,7 @@ export async function readLines(
   onLine: (stream: Stream, line: string) => void,
 ): Promise<boolean> {
   let missed: MesozooError | undefined;
+  let hasGap = false;
   try {
     await followTask(
       context.connection,
@@ -129,7 +130,10 @@ export async function readLines(
           if (request.output)
             context.report(`mesozoo: for output files, see: mesozoo logs ${number}`);
         },
-        dropped: (stream, bytes) => onLine(stream, `mesozoo: ${bytes} bytes were dropped`),
+        dropped: (stream, bytes) => {
+          hasGap = true;
+          onLine(stream, `mesozoo: ${bytes} bytes were dropped`);
+        },
         missed: (error) => {
           missed = error;
         },
@@ -144,7 +148,7 @@ export async function readLines(
     context.report(
       `mesozoo: cannot read the output of ${taskId}: ${formatMessage(missed.message)}`,
     );
-  return missed === undefined;
+  return missed === undefined && !hasGap;
 }
 
 function listIndexes({ instances }: ServiceStatus): number[] {

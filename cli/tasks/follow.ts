@@ -1,6 +1,6 @@
 /** Follows the events and the output of one task. */
 
-import type { MesozooError } from '#protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
@@ -54,7 +54,7 @@ export function toEvent(task: TaskView): TaskEvent {
   };
 }
 
-/** Rejects if a task that has run has output that cannot be read. */
+/** Emits all that can be read, and then rejects if the output of a task that has run is incomplete. */
 export async function readOutput(
   connection: Connection,
   taskId: string,
@@ -68,7 +68,13 @@ export async function readOutput(
     { ...options, waitsForOutput: options.untilEnd },
     {
       output: (stream, data) => emit({ stream, data }),
-      dropped: (stream, droppedBytes) => emit({ stream, data: new Uint8Array(0), droppedBytes }),
+      dropped: (stream, droppedBytes) => {
+        emit({ stream, data: new Uint8Array(0), droppedBytes });
+        missed = new MesozooError(
+          'NO_OUTPUT',
+          `${droppedBytes} bytes of the ${stream} of task ${taskId} were dropped; follow() yields the rest`,
+        );
+      },
       missed: (error) => {
         missed = error;
       },

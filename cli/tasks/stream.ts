@@ -17,6 +17,7 @@ import type { OutputChunk, TaskEvent, TaskView } from '#protocol/tasks/task-view
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { LineSplitter } from '../format/line-splitter.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
+import { sanitize } from '../format/sanitize.ts';
 
 export type Stream = 'stdout' | 'stderr';
 
@@ -71,7 +72,15 @@ const NEWLINE = 0x0a;
 
 /** The message for the `dropped` handler. */
 export function formatDroppedOutput(taskNumber: string, stream: Stream, bytes: number): string {
-  return `mesozoo: ${bytes} bytes of the ${stream} of task ${taskNumber} were dropped: agents keep only the end of large output; submit with -o FILE to keep all of it`;
+  return `mesozoo: ${bytes} bytes of the ${stream} of task ${taskNumber} were dropped: agents keep only the end of a service's output, and of a task that would have filled their disk`;
+}
+
+/** The message for the `missed` handler. */
+export function formatMissedOutput(
+  taskNumber: string,
+  { message }: Pick<Error, 'message'>,
+): string {
+  return `mesozoo: cannot read the output of task ${taskNumber}: ${sanitize(message)}`;
 }
 
 /** Resolves with the task as last seen. Rejects with MesozooError, for example NO_TASK. */

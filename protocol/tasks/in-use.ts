@@ -21,7 +21,7 @@ export interface UseReport {
 }
 
 export interface UseReply extends UseReport {
-  /** The part of `inUse` that live work refers to now. It goes last when space is short. */
+  /** The part of `inUse` that live work refers to now. It stays even when space is short. */
   readonly live: NumberRanges;
   readonly clock?: ClockReport | undefined;
 }

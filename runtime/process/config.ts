@@ -382,7 +382,7 @@ const schemas = {
        */
       outputDays: days.default(7),
       outputMib: amount.optional(),
-      /** How much of the end of a task's stdout, and of its stderr, is kept. */
+      /** How much of the end of a service instance's stdout, and of its stderr, is kept. */
       streamMib: integer.min(1).default(100),
       /**
        * Limits for fetching one task's `uris`: total size (if the task requests no disk), total

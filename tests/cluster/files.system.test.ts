@@ -127,10 +127,21 @@ describe('large output', { timeout: 180_000 }, () => {
     );
   });
 
-  it('is truncated even while the agent is down, and logs reports the dropped bytes', async () => {
-    const command = 'until [ -e go ]; do sleep 0.05; done; yes 1234567 | head -c 1G; echo end';
-    const { taskId } = JSON.parse(await runOk(`mesozoo submit -d --json -m 256 -- '${command}'`));
-    await runOk(`until mesozoo ps --state running --json | grep -q ${taskId}; do sleep 0.1; done`);
+  it('of a batch task is kept whole, for logs and for an attached array', async () => {
+    const number = await runOk('mesozoo submit -d -- seq 1000000');
+    await runOk(`mesozoo wait ${number}`);
+    const array = await runOk('mesozoo submit --array 1-3 -- seq 1000000 >all; cksum <all');
+    expect(array).toBe(await runOk('for i in 1 2 3; do seq 1000000; done | cksum'));
+    expect(await runOk(`mesozoo logs ${number} >out; cksum <out`)).toBe(
+      await runOk('seq 1000000 | cksum'),
+    );
+  });
+
+  it('of a service is rotated even while the agent is down, and logs fails for the gap', async () => {
+    const command = `until [ -e ${directory}/go ]; do sleep 0.05; done; yes 1234567 | head -c 1G; echo end; sleep 600`;
+    const service = JSON.stringify({ name: 'chatty', command, resources: { mem: 256 } });
+    await runOk(`echo '${service}' | mesozoo service apply -`);
+    const [{ taskId }] = JSON.parse(await runOk('mesozoo service status --json chatty')).instances;
     await cluster.kill('agent-1');
     await runOk('touch go');
     await waitUntil(() => {
@@ -138,8 +149,9 @@ describe('large output', { timeout: 180_000 }, () => {
       return size > 1024 * MIB && blocks * 512 < 2 * MIB;
     });
     cluster.start('agent-1');
-    await runOk(`mesozoo wait ${taskId}`);
-    const { output, errors } = await runShell(`mesozoo logs --try 1 ${taskId}`);
+    await runOk('mesozoo service stop chatty');
+    const { exitCode, output, errors } = await runShell(`mesozoo logs --try 1 ${taskId}`);
+    expect(exitCode).toBe(1);
     const gaps = [...errors.matchAll(/(\d+) bytes of the stdout .* were dropped/g)];
     expect(gaps.reduce((sum, gap) => sum + Number(gap[1]), output.length)).toBe(1024 * MIB + 4);
     expect(output.length).toBeGreaterThanOrEqual(MIB);

@@ -160,8 +160,8 @@ describe.each(ACCOUNTS)('for $name', ({ name, uid, groups, otherUid }) => {
   it("rotation shortens the task's own output, but not another account's file", async () => {
     const content = 'x'.repeat(4 << 20);
     const shared = createSharedDirectory('large', content);
-    const { taskId } = await user.call('task.submit', {
-      name: 'large',
+    await user.call('service.apply', {
+      name: `large-${uid}`,
       command: `mv -f ${shared}/private stdout; pwd > ${shared}/work; head -c 4M /dev/urandom >&2; sleep 600`,
     });
     const stat = (stream: string) =>
@@ -171,7 +171,7 @@ describe.each(ACCOUNTS)('for $name', ({ name, uid, groups, otherUid }) => {
       .poll(() => stat('stderr').size === content.length && stat('stderr').blocks < 4096, PATIENT)
       .toBe(true);
     expect(stat('stdout').blocks * 512).toBeGreaterThanOrEqual(content.length);
-    await user.call('task.kill', { taskId });
+    await user.call('service.remove', { name: `large-${uid}` });
   });
 
   it("a changed configuration replaces another account's file, and enters none of its directories", async () => {
@@ -218,34 +218,37 @@ it("root has opened only the account's own output and configuration in the tasks
   expect(inTasks.filter(({ group }) => group === PRIVATE_GID)).toEqual([]);
 });
 
-it('the cluster recovers by itself after a task has filled the disk of its coord, and ended', async () => {
-  const { directory } = recorded;
-  const ada = cluster.asUid(ADA);
-  execFileSync('mount', ['-o', 'remount,size=128m', directory]);
-  const fill = `until [ -e ${directory}/stop ]; do cat /dev/zero >> large; sleep 0.05; done; exit 1`;
-  await ada('submit', '--detach', '--no-cwd', '--', fill);
-  await expect
-    .poll(
-      () => statSync(join(directory, 'data/agent-1/reserve'), { throwIfNoEntry: false }),
-      PATIENT,
-    )
-    .toBeUndefined();
-  await expect.poll(() => statfsSync(directory).bavail, PATIENT).toBe(0);
-  const credentials = {
-    kind: 'user',
-    user: 'local',
-    password: readFileSync(join(directory, 'data/password'), 'utf8').trim(),
-  } as const;
-  const local = await connectCluster({ url: cluster.natsUrl, cluster: 'mz', credentials });
-  onTestFinished(() => local.close());
-  const request = { path: '/filler', data: 'x'.repeat(500_000), sequential: true };
-  const write = () =>
-    local.call('znode.create', request, { deadlineMs: 2000 }).then(
-      () => 'written',
-      () => 'failed',
-    );
-  // The coord first uses up the space that it has allocated ahead.
-  await expect.poll(write, PATIENT).toBe('failed');
-  writeFileSync(join(directory, 'stop'), '');
-  await expect.poll(write, { timeout: 90_000 }).toBe('written');
-}, 180_000);
+it.each([
+  ['output', 'while :; do yes; done'],
+  ['files', 'while :; do cat /dev/zero >>large; done'],
+])(
+  "a task whose %s would fill the coord's disk is stopped, and the space returns",
+  async (_, command) => {
+    const { directory } = recorded;
+    execFileSync('mount', ['-o', 'remount,size=512m', directory]);
+    const credentials = {
+      kind: 'user',
+      user: 'local',
+      password: readFileSync(join(directory, 'data/password'), 'utf8').trim(),
+    } as const;
+    const local = await connectCluster({ url: cluster.natsUrl, cluster: 'mz', credentials });
+    onTestFinished(() => local.close());
+    const request = { name: 'runaway', command, resources: { mem: 1024 } };
+    const { taskId } = await local.call('task.submit', request);
+    await expect
+      .poll(() => local.call('task.get', { taskId }), PATIENT)
+      .toMatchObject({
+        state: 'TASK_FAILED',
+        reason: 'REASON_CONTAINER_LIMITATION_DISK',
+        message: expect.stringContaining("would have filled its agent's disk"),
+      });
+    const getFreeMiB = () => (statfsSync(directory).bavail * statfsSync(directory).bsize) / 2 ** 20;
+    await expect.poll(getFreeMiB, PATIENT).toBeGreaterThan(50);
+    await local.call('znode.create', {
+      path: '/after',
+      data: 'x'.repeat(500_000),
+      sequential: true,
+    });
+  },
+  180_000,
+);

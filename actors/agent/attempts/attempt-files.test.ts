@@ -32,8 +32,8 @@ test('the output of a job that ends while its agent is down still blames the pre
   world.crash();
   world.processes.end('a.1', { kind: 'exited', exitCode: 1 });
   const finalize = vi.fn();
-  const rotation = { started: vi.fn(), ended: vi.fn() };
-  const files = { open: vi.fn(), reclaimDisk: vi.fn(), rotation, finalize };
+  const rotation = { start: vi.fn(), ended: vi.fn() };
+  const files = { open: vi.fn(), reclaimDisk: vi.fn(), measureDisk: vi.fn(), rotation, finalize };
   world.morePorts = { files: files as unknown as TaskFiles };
   world.restart();
   expect(finalize.mock.lastCall![0].causes).toMatchObject({ stop: 'preemption' });

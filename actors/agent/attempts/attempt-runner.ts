@@ -252,7 +252,8 @@ export class AttemptRunner implements AttemptControl {
   watch(attempt: Attempt): void {
     const { started, task, attemptId } = attempt;
     if (started === undefined || task === undefined) return;
-    this.deps.files?.rotation.started(attemptId);
+    // A service's output is a log. That of any other task may be its result, and is kept whole.
+    if (getInstance(attempt) !== undefined) this.deps.files?.rotation.start(attemptId);
     attempt.checks = startChecks(attempt, this.deps, this);
     this.getProcessExecutor(attempt).watch(attemptId, started.handle, (end, reported) =>
       this.onExited(attempt, end, reported),

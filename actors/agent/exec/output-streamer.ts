@@ -12,7 +12,6 @@ import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
 import type { OutputChunk } from '#protocol/tasks/task-views.ts';
 import type { Clock, Timer, Transport } from '../../ports/actor.ts';
 import type { Processes } from '../../ports/processes.ts';
-import type { OutputRotation } from '../../ports/task-files.ts';
 
 /** Chunks per stream and poll. Faster output is published later. */
 const CHUNKS_PER_POLL = 4;
@@ -34,7 +33,6 @@ export interface OutputStreamerDeps {
    * (protocol/frameworks/latest-attempt.ts).
    */
   readonly find: (requested: AttemptId) => AttemptId;
-  readonly rotation?: OutputRotation | undefined;
   /** Called when a client reads the attempt's output. */
   readonly onRead: (attemptId: AttemptId) => void;
   readonly knows: (attemptId: AttemptId) => boolean;
@@ -71,7 +69,6 @@ export class OutputStreamer {
     // There is no piece if the file does not exist: the attempt is unknown or has not started, or
     // its sandbox was removed. `from` is set if rotation has dropped the bytes at `offset`.
     const from = piece?.from ?? offset;
-    if (stream !== 'report') this.options.rotation?.read(attemptId, stream, from);
     this.options.onRead(attemptId);
     return {
       found: piece !== undefined || this.options.knows(attemptId),
@@ -97,7 +94,6 @@ export class OutputStreamer {
         stderr: this.getSize(attemptId, 'stderr'),
       };
       const found = sizes.stdout !== undefined || this.options.knows(attemptId);
-      if (found) this.options.rotation?.followed(attemptId);
       if (!found || this.followed.size >= FOLLOWED_MAX)
         return { found: false, stdoutOffset: 0, stderrOffset: 0 };
       const offsets = { stdout: sizes.stdout ?? 0, stderr: sizes.stderr ?? 0 };

@@ -38,7 +38,6 @@ export function createTaskAccess(deps: TaskAccessDeps): TaskAccess {
   const { attempts, updates, sandboxes } = deps;
   const output = new OutputStreamer({
     ...deps,
-    rotation: deps.files?.rotation,
     onRead: (attemptId) => sandboxes.markRead(attemptId),
     find: (requested) => findAttempt(requested, keptAttempts(deps)),
     knows: (attemptId) => attempts.has(attemptId),

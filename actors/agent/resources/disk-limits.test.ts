@@ -30,18 +30,20 @@ it('under disk pressure large sandboxes are removed first, no more than needed, 
     {
       countMax: 9,
       bytesMax: 1e9,
+      lowDiskBytesMax: 1e9,
     },
   );
   for (const [name, bytes] of Object.entries({ small: 1, read: MIB, old: MIB, young: MIB })) {
     processes.sandboxBytes.set(name, bytes);
     sandboxes.keep(name);
   }
-  sandboxes.collect();
+  sandboxes.collect(true);
   world.run(6000);
   sandboxes.markRead('read');
-  sandboxes.evict(MIB, false);
+  expect(sandboxes.evict(MIB, false)).toEqual([]);
+  sandboxes.evict(MIB, true);
   expect(processes.removed).toEqual(['old']);
-  world.run(600_000);
+  world.run(601_000);
   sandboxes.evict(9 * MIB, false);
   expect(processes.removed).toEqual(['old', 'read', 'young', 'small']);
 });

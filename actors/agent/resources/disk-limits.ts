@@ -67,6 +67,6 @@ export class DiskLimitEnforcer {
 }
 
 /** Returns the limit in MiB. The tasks of a custom executor share its sandbox. */
-function getDiskLimit({ task, resources, allowed }: Attempt): number {
+export function getDiskLimit({ task, resources, allowed }: Attempt): number {
   return task?.program || task?.forExecutor ? (allowed?.disk ?? 0) : resources.disk;
 }

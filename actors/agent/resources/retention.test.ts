@@ -18,8 +18,10 @@ function start(timing = {}) {
     measure: (names, done) => done(new Map(names.map((name) => [name, MIB]))),
     remove: (name) => void processes.removed.push(name),
   };
-  const rotation = { started: vi.fn(), ended: vi.fn() };
-  const files = { open: vi.fn(), reclaimDisk: () => disk.missingBytes, rotation, artifacts };
+  const rotation = { start: vi.fn(), ended: vi.fn() };
+  const reclaimDisk = () => disk.missingBytes;
+  const measureDisk = () => ({ freeBytes: 0, lowBytes: disk.missingBytes, headroomBytes: 0 });
+  const files = { open: vi.fn(), reclaimDisk, measureDisk, rotation, artifacts };
   world.morePorts = { files: files as unknown as TaskFiles };
   world.inUse = [[1, 1]];
   world.lead('m1', 10);
@@ -49,13 +51,22 @@ test('output and artifacts expire by their own age, once a leader says that they
   expect(passDays(1)).toEqual([toSandbox(1), '1-0']);
 });
 
-test('on a full disk what is in use goes last, and the leader hears of lost artifacts', () => {
+test('on a full disk what is in use stays, and the leader hears of lost artifacts', () => {
   const { world, disk, passDays } = start();
   disk.missingBytes = 1;
-  expect(passDays(1)).toEqual([toSandbox(2), '2-0', toSandbox(1), '1-0']);
-  expect(world.evicted).toEqual([2, 1]);
+  expect(passDays(1)).toEqual([toSandbox(2), '2-0']);
+  expect(world.evicted).toEqual([2]);
 });
 
-test('the size limit takes an unused sandbox before an older one that is in use', () => {
-  expect(start({ sandboxBytesMax: MIB }).passDays(1)).toEqual([toSandbox(2)]);
+test('a full disk takes nothing that has come into use since the last report', () => {
+  const { world, disk, passDays } = start();
+  disk.missingBytes = 1;
+  world.inUse = undefined;
+  expect(passDays(1)).toEqual([]);
+  world.inUse = [[1, 2]];
+  expect(passDays(1)).toEqual([]);
+});
+
+test('the size limit takes no sandbox that is in use', () => {
+  expect(start({ sandboxBytesMax: 1 }).passDays(1)).toEqual([toSandbox(2)]);
 });

@@ -1,6 +1,6 @@
 /**
- * Decides when output and artifacts are deleted (decision 161). By age, the agent deletes only upon
- * a leader's reply that says what is in use. Without one, all is kept.
+ * Decides when output and artifacts are deleted (decision 161). The agent deletes only upon a
+ * leader's reply that says what is in use. Without one, all is kept.
  */
 
 import { pack } from '#protocol/core/codec.ts';
@@ -27,39 +27,27 @@ export interface RetentionDeps extends Ports {
   readonly keptMs: number;
 }
 
+export interface Shortage {
+  readonly missingBytes: number;
+  /** Whether the disk is so nearly full that recent output goes too. */
+  readonly isUrgent: boolean;
+}
+
 export class Retention {
   private readonly deps: RetentionDeps;
+  private readonly findShortage: () => Shortage | undefined;
   private readonly collectors: readonly DirectoryCollector[];
   private requests: RequestMultiplexer | undefined;
   /** The numbers of the tasks whose evicted artifacts no leader has heard of yet. */
   private readonly evicted = new Set<number>();
   private askedEpoch: number | undefined;
   private askAtUptimeMs = 0;
-  private reclaimAtMs = 0;
+  private askedAtUptimeMs = 0;
 
-  constructor(deps: RetentionDeps) {
+  constructor(deps: RetentionDeps, findShortage: () => Shortage | undefined) {
     this.deps = deps;
+    this.findShortage = findShortage;
     this.collectors = [deps.sandboxes, deps.artifacts].filter((one) => one !== undefined);
-  }
-
-  /** Called periodically. Deletes early until `missingBytes` are freed; what is in use goes last. */
-  reclaimDisk(missingBytes: number): void {
-    const { clock, log, artifacts } = this.deps;
-    if (missingBytes === 0 || clock.monotonicMs() < this.reclaimAtMs) return;
-    this.reclaimAtMs = clock.monotonicMs() + RECLAIM_PAUSE_MS;
-    this.askAtUptimeMs = 0;
-    for (const isInUse of [false, true])
-      for (const collector of this.collectors) {
-        const names = collector.evict(missingBytes, isInUse);
-        if (names.length === 0) continue;
-        const kind = collector === artifacts ? 'artifacts' : 'sandboxes';
-        const fields = { removed: names.length, missingBytes, isInUse };
-        log.warn(`disk space is low: removed ${kind} early`, fields);
-        if (collector === artifacts)
-          for (const name of names) this.evicted.add(parseSubmission(name)!.number);
-        // The next call sees whether that was enough.
-        return;
-      }
   }
 
   /** Called periodically. A new leader is asked at once, because it needs the agents' clocks. */
@@ -67,7 +55,11 @@ export class Retention {
     const { clock, subjects, registration, keptMs } = this.deps;
     const { agentId, epoch, currentMaster } = registration;
     if (currentMaster === undefined) return;
-    if (epoch === this.askedEpoch && clock.uptimeMs() < this.askAtUptimeMs) return;
+    const isDue =
+      clock.uptimeMs() >= this.askAtUptimeMs ||
+      (clock.uptimeMs() >= this.askedAtUptimeMs + RECLAIM_PAUSE_MS && this.findShortage());
+    if (epoch === this.askedEpoch && !isDue) return;
+    this.askedAtUptimeMs = clock.uptimeMs();
     this.askedEpoch = epoch;
     this.askAtUptimeMs = clock.uptimeMs() + Math.min(ASK_INTERVAL_MS, keptMs);
     const trustedClock = getTrustedClock(this.deps);
@@ -83,6 +75,24 @@ export class Retention {
       const oldestMs = Math.min(reply.nowMs, trustedClock.nowMs()) - keptMs;
       for (const collector of this.collectors)
         if (collector.expire(oldestMs, reply)) this.askAtUptimeMs = 0;
+      // Without a time, the leader does not know all that is in use.
+      const shortage = reply.nowMs > 0 && this.findShortage();
+      if (shortage) this.reclaimDisk(shortage);
     });
+  }
+
+  /** Deletes unused directories early. */
+  private reclaimDisk(shortage: Shortage): void {
+    const { log, artifacts } = this.deps;
+    for (const collector of this.collectors) {
+      const names = collector.evict(shortage.missingBytes, shortage.isUrgent);
+      if (names.length === 0) continue;
+      const kind = collector === artifacts ? 'artifacts' : 'sandboxes';
+      log.warn(`disk space is low: removed ${kind} early`, { removed: names.length, ...shortage });
+      if (collector === artifacts)
+        for (const name of names) this.evicted.add(parseSubmission(name)!.number);
+      // The next call sees whether that was enough.
+      return;
+    }
   }
 }

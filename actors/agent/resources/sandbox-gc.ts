@@ -1,7 +1,7 @@
 /**
  * Garbage collection of what ended attempts leave behind: sandboxes, which hold the output, and
  * artifacts. They are kept within limits on age, size and count, and while the disk has space. The
- * oldest go first, and those in use last. retention.ts supplies what the leader knows.
+ * oldest go first, and those in use stay. retention.ts supplies what the leader knows.
  */
 import { includesNumber, parseSubmission, type UseReply } from '#protocol/tasks/in-use.ts';
 import { getTrustedClock } from '../../core/retention-clock.ts';
@@ -21,15 +21,17 @@ const MEASURE_MS = 10_000;
  */
 const MIN_RETENTION_MS = 600_000;
 /**
- * A sandbox's minimum retention under disk pressure, since the attempt ended or its output was last
- * read.
+ * A sandbox's minimum retention on a nearly full disk, since the attempt ended or its output was
+ * last read.
  */
 const LOW_DISK_RETENTION_MS = 5_000;
 /**
  * Smaller directories free little space and may explain a failure. Under disk pressure they keep the
- * normal minimum retention, and stay while they are in use.
+ * normal minimum retention.
  */
 const LARGE_BYTES = 1024 * 1024;
+/** The time in which the rotator frees the output of an attempt that would have filled the disk. */
+const FILLER_RETENTION_MS = 2_000;
 
 interface Kept {
   /** The task's number; undefined for another framework's task. */
@@ -46,6 +48,11 @@ interface Kept {
 }
 
 type Clocks = Pick<Ports, 'clock' | 'trustedClock'>;
+
+/** Whether no live work refers to the directory, and nobody has written or read it since that uptime. */
+function isUnused({ isInUse, readAtMs, atMs }: Kept, sinceMs: number): boolean {
+  return !isInUse && (readAtMs ?? atMs) < sinceMs;
+}
 
 export class DirectoryCollector {
   protected readonly clock: Clock;
@@ -110,12 +117,12 @@ export class DirectoryCollector {
     return due > REMOVED_AT_ONCE;
   }
 
-  /** Removes up to `missingBytes` of either the unused directories or the others, and names them. */
-  evict(missingBytes: number, isInUse: boolean): string[] {
+  /** Removes up to `missingBytes` of the unused directories, and names them. */
+  evict(missingBytes: number, isUrgent: boolean): string[] {
     this.measure();
     const targetBytes = this.bytes - missingBytes;
     const removed: string[] = [];
-    for (const name of this.listDispensable(isInUse)) {
+    for (const name of this.listDispensable(isUrgent)) {
       this.remove(name);
       if (removed.push(name) === REMOVED_AT_ONCE || this.bytes <= targetBytes) break;
     }
@@ -123,14 +130,12 @@ export class DirectoryCollector {
   }
 
   /** Yields the directories that may be removed early, large ones first. */
-  private *listDispensable(isInUse: boolean): Generator<string> {
+  private *listDispensable(isUrgent: boolean): Generator<string> {
     const nowMs = this.clock.uptimeMs();
-    const isIdle = (kept: Kept, forMs: number) =>
-      kept.isInUse === isInUse && nowMs - (kept.readAtMs ?? kept.atMs) > forMs;
+    const largeRetentionMs = isUrgent ? this.lowDiskRetentionMs : MIN_RETENTION_MS;
     for (const [name, kept] of this.ended)
-      if (kept.bytes >= LARGE_BYTES && isIdle(kept, this.lowDiskRetentionMs)) yield name;
-    if (isInUse) return;
-    for (const [name, kept] of this.ended) if (isIdle(kept, MIN_RETENTION_MS)) yield name;
+      if (kept.bytes >= LARGE_BYTES && isUnused(kept, nowMs - largeRetentionMs)) yield name;
+    for (const [name, kept] of this.ended) if (isUnused(kept, nowMs - MIN_RETENTION_MS)) yield name;
   }
 
   protected measure(): void {
@@ -167,6 +172,8 @@ export class DirectoryCollector {
 export interface SandboxLimits {
   readonly countMax: number;
   readonly bytesMax: number;
+  /** Applies instead, if it is lower, while the disk is low on space. */
+  readonly lowDiskBytesMax: number;
 }
 
 /** Adds what only sandboxes have: processes, readers, and limits on their count and size. */
@@ -174,6 +181,7 @@ export class SandboxGarbageCollector extends DirectoryCollector {
   protected override readonly lowDiskRetentionMs = LOW_DISK_RETENTION_MS;
   private readonly processes: Processes;
   private readonly limits: SandboxLimits;
+  private readonly fillers = new Set<string>();
 
   constructor(processes: Processes, ports: Clocks, limits: SandboxLimits) {
     const directories: KeptDirectories = {
@@ -211,23 +219,45 @@ export class SandboxGarbageCollector extends DirectoryCollector {
   markRead(sandbox: string): void {
     const kept = this.ended.get(sandbox);
     // Only ended attempts are listed here, and the client may be reading one that still runs.
-    if (kept === undefined) return;
-    kept.readAtMs = this.clock.uptimeMs();
-    // Measure again: output that was retained for this reader is discarded as it is read.
-    if (kept.bytes >= Math.min(LARGE_BYTES, this.limits.bytesMax)) this.unmeasured.add(sandbox);
+    if (kept !== undefined) kept.readAtMs = this.clock.uptimeMs();
+  }
+
+  /** Records that the attempt is stopped because it would fill the disk. */
+  markFiller(sandbox: string): void {
+    this.fillers.add(sandbox);
   }
 
   /** Called periodically. Applies the limits on size and count. */
-  collect(): void {
+  collect(isDiskLow: boolean): void {
+    const { bytesMax, lowDiskBytesMax } = this.limits;
     this.measure();
-    for (const sandbox of this.listSurplus().take(REMOVED_AT_ONCE)) this.remove(sandbox);
+    this.collectFillers(isDiskLow);
+    const surplus = this.listSurplus(Math.min(bytesMax, isDiskLow ? lowDiskBytesMax : bytesMax));
+    for (const sandbox of surplus.take(REMOVED_AT_ONCE)) this.remove(sandbox);
+  }
+
+  /** Whether the sandbox of such an attempt is about to give its space back. */
+  hasFiller(): boolean {
+    return this.fillers.size > 0;
+  }
+
+  /** Rotation soon frees a filler's output. If its files have taken the space, they are removed. */
+  private collectFillers(isDiskLow: boolean): void {
+    const sinceMs = this.clock.uptimeMs() - FILLER_RETENTION_MS;
+    for (const sandbox of this.fillers) {
+      const kept = this.ended.get(sandbox);
+      if (kept === undefined || kept.atMs > sinceMs) continue;
+      this.fillers.delete(sandbox);
+      if (isDiskLow) this.remove(sandbox);
+      else this.unmeasured.add(sandbox);
+    }
   }
 
   /** The caller removes each sandbox before it takes the next. */
-  private *listSurplus(): Generator<string> {
-    const { countMax, bytesMax } = this.limits;
-    // The size of the sandboxes that go next, once they have had their minimum retention. No other
-    // sandbox is removed in their place.
+  private *listSurplus(bytesMax: number): Generator<string> {
+    const { countMax } = this.limits;
+    // The size of the sandboxes that go next, once they are unused and have had their minimum
+    // retention. No other sandbox is removed in their place.
     let deferredBytes = 0;
     const fits = () => this.bytes - deferredBytes <= bytesMax && this.ended.size <= countMax;
     if (fits()) return;
@@ -235,13 +265,14 @@ export class SandboxGarbageCollector extends DirectoryCollector {
     // A sandbox that alone exceeds the limit goes first, so that it does not evict all older ones.
     const classify = ({ bytes, isInUse }: Kept) =>
       bytes > bytesMax ? 'oversized' : isInUse ? 'inUse' : 'unused';
-    for (const kind of ['oversized', 'unused', 'inUse'])
+    for (const kind of ['oversized', 'unused'])
       for (const [sandbox, kept] of this.ended) {
         if (classify(kept) !== kind) continue;
         if (fits()) return;
-        if (kept.atMs < youngSinceMs) yield sandbox;
+        if (isUnused(kept, youngSinceMs)) yield sandbox;
         else deferredBytes += kept.bytes;
       }
+    // The count bounds the agent's memory, and so applies to all.
     yield* this.ended.keys().take(Math.max(0, this.ended.size - countMax));
   }
 }

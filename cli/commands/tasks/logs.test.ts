@@ -30,3 +30,14 @@ test('logs --json never splits a character', async () => {
   const pieces = stdout.trimEnd().split('\n');
   expect(pieces.map((piece) => JSON.parse(piece).data).join('')).toBe('größe');
 });
+
+test.each([[[]], [['--json']], [['-f']]])(
+  'logs %j prints what is left, and fails',
+  async (flags) => {
+    const cluster = new FakeCluster();
+    new FakeTask(cluster, taskView({ taskId: 't1', state: 'TASK_RUNNING' })).step('TASK_FINISHED');
+    cluster.replies['task.output'] = () => ({ data: 'end', offset: 70, size: 73 });
+    const { exitCode, stdout } = await cluster.run('logs', ...flags, 't1');
+    expect([exitCode, stdout]).toEqual([1, expect.stringContaining('end')]);
+  },
+);

@@ -104,7 +104,7 @@ async function* iterateSelectedTasks(
   }
 }
 
-/** Returns false if the task has run but its output cannot be read. */
+/** Returns false if the task has run but its output cannot be read, or has a gap. */
 async function printOutput(
   context: Context,
   task: TaskView,
@@ -119,6 +119,7 @@ async function printOutput(
   const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
   let needsHeading = isArray && !context.json;
   let missed: MesozooError | undefined;
+  let hasGap = false;
   const streamOptions = {
     streams,
     untilEnd: options.follow === true,
@@ -136,6 +137,7 @@ async function printOutput(
       else context.print(bytes);
     },
     dropped: (stream, droppedBytes) => {
+      hasGap = true;
       if (context.json)
         context.printJson({ ...(isArray && { taskId }), stream, droppedBytes }, 'line');
       else context.report(formatDroppedOutput(number, stream, droppedBytes));
@@ -154,5 +156,5 @@ async function printOutput(
     context.report(
       `mesozoo: cannot read the output of task ${number}: ${await abbreviateIds(context.connection, missed.message)}`,
     );
-  return missed === undefined;
+  return missed === undefined && !hasGap;
 }

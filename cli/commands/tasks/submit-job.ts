@@ -112,9 +112,15 @@ async function submitAndFollowJob(
         dim: (text) => text,
       },
     );
-    const tasks = await runJob(connection, job, { ...printer, submitted }, sending.signal);
+    let hasGap = false;
+    const gap = (message: string) => {
+      hasGap = true;
+      context.report(message);
+    };
+    const tasks = await runJob(connection, job, { ...printer, submitted, gap }, sending.signal);
     if (context.json) context.printJson(tasks);
-    return tasks.every((task) => task.state === 'TASK_FINISHED') ? exitCodes.ok : exitCodes.failed;
+    const hasSucceeded = tasks.every((task) => task.state === 'TASK_FINISHED');
+    return hasSucceeded && !hasGap ? exitCodes.ok : exitCodes.failed;
   };
   return Promise.race([run(), detached.promise]).finally(() => interrupts.stop());
 }

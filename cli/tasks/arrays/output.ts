@@ -12,6 +12,7 @@ import { listTasks } from '../lookup.ts';
 import {
   followTask,
   formatDroppedOutput,
+  formatMissedOutput,
   readEndedOutput,
   type Stream,
   watchTaskEvents,
@@ -30,7 +31,7 @@ interface EndedElement {
 }
 
 export class ArrayOutput {
-  /** True if an element wrote more output than its agent keeps. */
+  /** True if a part of an element's output is gone, or cannot be read. */
   hasGaps = false;
   private readonly connection: Connection;
   private readonly array: TaskRef;
@@ -105,25 +106,27 @@ export class ArrayOutput {
     const { taskId } = element;
     const chunks: [Stream, Uint8Array][] = [];
     const output = (stream: Stream, bytes: Uint8Array) => void chunks.push([stream, bytes]);
-    const dropped = (stream: Stream, bytes: number) => {
+    const number = formatTaskNumber({ ...this.array, taskId });
+    const reportGap = (message: string) => {
       this.hasGaps = true;
-      output(
-        'stderr',
-        Buffer.from(
-          `${formatDroppedOutput(formatTaskNumber({ ...this.array, taskId }), stream, bytes)}\n`,
-        ),
-      );
+      output('stderr', Buffer.from(`${message}\n`));
     };
-    let isComplete = true;
-    const missed = () => {
-      isComplete = false;
+    const dropped = (stream: Stream, bytes: number) =>
+      reportGap(formatDroppedOutput(number, stream, bytes));
+    let failure: Error | undefined;
+    const missed = (error: Error) => {
+      failure = error;
     };
     const [streams, handlers] = [getWrittenStreams(element), { output, missed, dropped }];
     await (streams === undefined
       ? followTask(this.connection, taskId, { streams: STREAMS, untilEnd: false }, handlers)
       : readEndedOutput(this.connection, taskId, streams, handlers)
     ).catch(missed);
-    if (isComplete || this.isLastChance) return chunks;
+    if (failure === undefined) return chunks;
+    if (this.isLastChance) {
+      reportGap(formatMissedOutput(number, failure));
+      return chunks;
+    }
     // The agent may be restarting; `finish` tries again.
     this.seen.delete(taskId);
     return [];

@@ -139,8 +139,8 @@ class Session {
     following.catch(() => undefined); // reported through the race below, unless the user has detached
     const end = await Promise.race([following, this.detached]);
     // A script that reads our stdout would take exit code 0 to mean complete output. So missing
-    // output is an error if the task has succeeded and this command has submitted it.
-    if (end === 'detached' || end.state !== 'TASK_FINISHED' || options.joins) return end;
+    // output is an error if the task has succeeded.
+    if (end === 'detached' || end.state !== 'TASK_FINISHED') return end;
     if (missed === undefined) return end;
     throw new MesozooError(
       'NO_OUTPUT',

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { FakeCluster } from '../../testing/fake-cluster.ts';
+import { FakeCluster, FakeTask, taskView } from '../../testing/fake-cluster.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-job-file-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -76,3 +76,30 @@ test('after a rejection, submitted tasks are killed, dependents first', async ()
   ]);
   expect(result.stderr).toContain('all of them were killed');
 });
+
+test.each([
+  ['a gap', () => ({ data: 'end', offset: 70, size: 73 }), '70 bytes of the stdout'],
+  ['no output', () => refuseOutput(), 'cannot read the output'],
+])('a job or an array that has finished with %s fails', async (what, readOutput, message) => {
+  const path = join(directory, 'job.yaml');
+  writeFileSync(path, 'tasks: [{name: a, command: "true"}]');
+  const array = ['--array', '1-1', '--', 'true'];
+  // A job waits half a minute for an agent that may be restarting.
+  for (const options of what === 'a gap' ? [['-f', path], array] : [array]) {
+    const cluster = new FakeCluster();
+    const task = new FakeTask(cluster, taskView({ taskId: 't1', state: 'TASK_RUNNING' }));
+    task.step('TASK_FINISHED', { exitCode: 0 });
+    task.view = { ...task.view, attempt: { ...task.view.attempt!, startedAtMs: 1000 } };
+    cluster.replies['task.submit'] = () => ({ taskId: 't1', number: 1, state: 'TASK_QUEUED' });
+    cluster.replies['task.list'] = () => ({ tasks: [{ ...task.view, taskId: 't1_1' }] });
+    cluster.replies['task.output'] = readOutput;
+    expect(await cluster.run('submit', ...options)).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining(message),
+    });
+  }
+});
+
+function refuseOutput(): never {
+  throw new MesozooError('NO_OUTPUT');
+}

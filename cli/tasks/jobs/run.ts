@@ -10,7 +10,13 @@ import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { createRunKey, killUnlessEnded, submitTask } from '../requests.ts';
-import { followTask, formatDroppedOutput, type Stream, watchTaskEvents } from '../stream.ts';
+import {
+  followTask,
+  formatDroppedOutput,
+  formatMissedOutput,
+  type Stream,
+  watchTaskEvents,
+} from '../stream.ts';
 import type { Job } from './job.ts';
 import { type SubmittedTask, submitJob } from './submit.ts';
 
@@ -25,6 +31,8 @@ export interface JobListener {
   ): void;
   /** Called for each line of output, without its newline. */
   line(task: SubmittedTask, stream: Stream, text: string): void;
+  /** Called if a part of a task's output is gone, or cannot be read. */
+  gap(message: string): void;
 }
 
 /**
@@ -139,10 +147,11 @@ function followLines(
   return followTask(
     connection,
     task.taskId,
-    { streams: ['stdout', 'stderr'], untilEnd: true },
+    { streams: ['stdout', 'stderr'], untilEnd: true, waitsForOutput: true },
     {
       dropped: (stream, bytes) =>
-        listener.line(task, 'stderr', formatDroppedOutput(formatTaskNumber(task), stream, bytes)),
+        listener.gap(formatDroppedOutput(formatTaskNumber(task), stream, bytes)),
+      missed: (error) => listener.gap(formatMissedOutput(formatTaskNumber(task), error)),
       line: (stream, text) => listener.line(task, stream, text),
     },
   );
@@ -172,7 +181,7 @@ export function createJobPrinter(
   job: Job,
   line: (text: string) => void,
   style: { state(state: TaskEvent['state']): string; dim(text: string): string },
-): JobListener {
+): Omit<JobListener, 'gap'> {
   const width = job.tasks.reduce((widest, { name }) => Math.max(widest, name.length), 0);
   return {
     changed: (event) => {

@@ -213,15 +213,25 @@ class Cluster(Requester):
             request["after"] = page["tasks"][-1]["taskId"]
 
     async def output(self, task_id: TaskReference, stream: Stream = "stdout") -> bytes:
-        """Returns the output of the last attempt so far, or its retained tail if it is long."""
-        chunks = self._read_output({"taskId": task_id, "stream": stream, "offset": 0})
-        return b"".join([data async for data in chunks])
+        """Returns the output of the last attempt so far. Raises NO_OUTPUT if a part is gone."""
+        gaps: list[MesozooError] = []
+        chunks = self._read_output({"taskId": task_id, "stream": stream, "offset": 0}, gaps)
+        output = b"".join([data async for data in chunks])
+        if gaps:
+            raise gaps[0]
+        return output
 
-    async def _read_output(self, request: dict[str, Any]) -> AsyncGenerator[bytes, None]:
-        """Yields what exists now, and advances the request's `offset`."""
+    async def _read_output(
+        self, request: dict[str, Any], gaps: list[MesozooError]
+    ) -> AsyncGenerator[bytes, None]:
+        """Yields what exists now, advances the request's `offset`, and adds to `gaps`."""
         while True:
             chunk = await self.request("task.output", request, idempotent=True)
             data = decode_data(chunk)
+            if (count := chunk["offset"] - request["offset"]) > 0:
+                part = f"{count} bytes of the {request['stream']} of task {request['taskId']}"
+                message = f"{part} were dropped; follow() yields the rest"
+                gaps.append(MesozooError("NO_OUTPUT", message))
             request["offset"] = chunk["offset"] + len(data)
             yield data
             if not data or request["offset"] >= chunk["size"]:
@@ -233,11 +243,13 @@ class Cluster(Requester):
         """Yields the text of one stream or both as it is written, until the task has ended.
 
         It begins at the start of the present attempt, and continues with those that follow.
+        At the end it raises NO_OUTPUT if a part was gone.
         """
         reporter = WaitReporter(self)
         streams = [stream] if stream else ["stdout", "stderr"]
         decoders = [codecs.getincrementaldecoder("utf-8")("replace") for _ in streams]
         reads: list[dict[str, Any]] = []
+        gaps: list[MesozooError] = []
         while True:
             task = cast(Task, await self._poll("task.get", {"taskId": task_id}))
             if "array" in task:
@@ -251,7 +263,7 @@ class Cluster(Requester):
             is_last = attempt == task["attempts"] and has_ended(task)
             for read, decoder in zip(reads, decoders, strict=False):
                 try:
-                    async for data in self._read_output(read):
+                    async for data in self._read_output(read, gaps):
                         if text := decoder.decode(data):
                             yield text
                 except MesozooError as error:
@@ -260,6 +272,8 @@ class Cluster(Requester):
                     has_run = "startedAtMs" in task.get("attempt", {})
                     if not is_missing or (is_last and has_run):
                         raise
+            if is_last and gaps:
+                raise gaps[0]
             if is_last:
                 return
             if attempt < task["attempts"]:

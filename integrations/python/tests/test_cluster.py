@@ -9,6 +9,7 @@ import tempfile
 import unittest
 from itertools import chain, repeat
 from pathlib import Path
+from typing import Any
 from unittest import mock
 
 from nats.errors import ConnectionClosedError
@@ -29,6 +30,24 @@ class ClusterTest(unittest.IsolatedAsyncioTestCase):
         ends = await self.cluster.wait(first, second)
         self.assertEqual([end["exitCode"] for end in ends], [3, 3])
         self.assertEqual(await self.cluster.output(second), "ä\n".encode() * 50000 + b"\xff")
+
+    async def test_output_with_a_gap_raises(self) -> None:
+        task = await self.cluster.submit(name="gap", command="true")
+        await self.cluster.wait(task)
+        request = self.cluster.request
+
+        async def drop_start(name: str, *args: Any, **options: Any) -> Any:
+            if name == "task.output":
+                return {"data": "end", "offset": 70, "size": 73}
+            return await request(name, *args, **options)
+
+        with mock.patch.object(self.cluster, "request", drop_start):
+            with self.assertRaisesRegex(mesozoo.MesozooError, "NO_OUTPUT: 70 bytes"):
+                await self.cluster.output(task)
+            texts = self.cluster.follow(task, "stdout")
+            self.assertEqual(await anext(texts), "end")
+            with self.assertRaisesRegex(mesozoo.MesozooError, "NO_OUTPUT: 70 bytes"):
+                await anext(texts)
 
     async def test_events(self) -> None:
         position = await self.cluster.position()

@@ -3,10 +3,11 @@
  * share of a large disk would waste space.
  */
 import { statfsSync } from 'node:fs';
+import type { DiskSpace } from '#actors/ports/task-files.ts';
 
 const GIB = 1024 ** 3;
 
-export interface DiskSpace {
+interface MeasuredSpace extends DiskSpace {
   /**
    * The bytes that may still be used for tasks; the rest is headroom for the journal and for
    * running tasks.
@@ -17,11 +18,16 @@ export interface DiskSpace {
 }
 
 /** Throws system errors. */
-export function measureDiskSpace(path: string): DiskSpace {
+export function measureDiskSpace(path: string): MeasuredSpace {
   const { blocks, bavail, bsize } = statfsSync(path);
   const [totalBytes, freeBytes] = [blocks * bsize, bavail * bsize];
+  const lowBytes = Math.min(totalBytes / 10, 5 * GIB);
+  const headroomBytes = Math.min(totalBytes / 20, GIB);
   return {
-    spareBytes: Math.max(0, freeBytes - Math.min(totalBytes / 20, GIB)),
-    missingBytes: Math.max(0, Math.min(totalBytes / 10, 5 * GIB) - freeBytes),
+    freeBytes,
+    lowBytes,
+    headroomBytes,
+    spareBytes: Math.max(0, freeBytes - headroomBytes),
+    missingBytes: Math.max(0, lowBytes - freeBytes),
   };
 }

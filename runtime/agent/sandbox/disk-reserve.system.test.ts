@@ -13,7 +13,7 @@ const script = `
   const data = process.cwd();
   const show = () => console.log(globSync(['reserve', 'sandboxes/*/work']).sort().join(' '));
   const start = () => freeDisk(data, data + '/sandboxes', { warn() {} }).then(show);
-  const end = (name) => symlinkSync('1 0 0 clean', 'sandboxes/' + name + '/run.1/exit');
+  const end = (name, code = 1) => symlinkSync(code + ' 0 0 clean', 'sandboxes/' + name + '/run.1/exit');
   const fill = () => { try { appendFileSync('sandboxes/large/work/x', Buffer.alloc(2 ** 24)); } catch {} };
   await start();
   for (const name of ['large', 'small']) {
@@ -26,6 +26,9 @@ const script = `
   writeFileSync('journal', 'fits');
   fill();
   await start();
+  end('large', 0);
+  await start();
+  rmSync('sandboxes/large/run.1/exit');
   end('large');
   await start();
   adjustReserve(data);
@@ -38,7 +41,7 @@ const script = `
   fill();
   storage.append('log', [Buffer.alloc(9)], (failure) => console.log(failure ?? checkDisk(data) ?? 'saved'));`;
 
-it('a full disk frees the reserve, and then the files of the finished task that filled it, and a write waits', async () => {
+it('a full disk frees the reserve, and then the files of the failed task that filled it, and a write waits', async () => {
   const disk = mkdtempSync(join(tmpdir(), 'mesozoo-reserve-'));
   onTestFinished(() => rmSync(disk, { recursive: true }));
   const line =
@@ -60,6 +63,7 @@ it('a full disk frees the reserve, and then the files of the finished task that 
       .split('\n'),
   ).toEqual([
     'reserve',
+    'large small',
     'large small',
     'large small',
     'small',

@@ -62,8 +62,8 @@ function preallocate(journal: string): void {
 }
 
 /**
- * If a task has consumed the reserve too, deletes the files of finished attempts, largest first.
- * Their exit statuses are kept.
+ * If a task has consumed the reserve too, deletes the files of failed attempts, largest first. Their
+ * exit statuses are kept. No leader can say now what is in use, so the results of a success stay.
  */
 export async function freeDisk(data: string, sandboxes: string, log: Logger): Promise<void> {
   const isFull = () => freeBytes(data) < FULL_BELOW_BYTES;
@@ -71,7 +71,7 @@ export async function freeDisk(data: string, sandboxes: string, log: Logger): Pr
   if (!isFull() || !existsSync(sandboxes)) return;
   const ended = listSandboxes(sandboxes)
     .slice(-MEASURED_MAX)
-    .filter((name) => hasEnded(join(sandboxes, name)));
+    .filter((name) => hasFailed(join(sandboxes, name)));
   if (ended.length === 0) return;
   const getWork = (name: string) => getWorkDirectory(`${resolve(sandboxes)}/${name}`);
   const sizes = await new Promise<ReadonlyMap<string, number>>((measured) =>
@@ -80,7 +80,7 @@ export async function freeDisk(data: string, sandboxes: string, log: Logger): Pr
   const bytesOf = (name: string) => sizes.get(name) ?? 0;
   for (const sandbox of ended.sort((a, b) => bytesOf(b) - bytesOf(a))) {
     if (!isFull() || bytesOf(sandbox) < FULL_BELOW_BYTES) return;
-    log.warn('the disk is full; removing the files of a finished attempt', { sandbox });
+    log.warn('the disk is full; removing the files of a failed attempt', { sandbox });
     await removeDirectories([getWork(sandbox)]);
   }
 }
@@ -111,9 +111,10 @@ export function checkDisk(sandboxes: string): string | undefined {
   }
 }
 
-function hasEnded(sandbox: string): boolean {
+function hasFailed(sandbox: string): boolean {
   const started = findStarted(sandbox);
-  return started !== undefined && readEnd(started.run) !== undefined;
+  const end = started && readEnd(started.run)?.end;
+  return end !== undefined && !(end.kind === 'exited' && end.exitCode === 0);
 }
 
 /**

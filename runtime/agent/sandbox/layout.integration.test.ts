@@ -125,7 +125,7 @@ test.each([
 test('the output of a compact sandbox is rotated, and a reader learns of the gap', async () => {
   const rotator = new OutputRotator({ sandboxes: root, keepBytes: 65_536, log: silentLog });
   await run('a.1', 'yes | head -c 1000000');
-  rotator.started('a.1');
+  rotator.start('a.1');
   await expect
     .poll(() => processes.readOutput('a.1', 'stdout', 0, 10)?.from, POLL)
     .toBeGreaterThan(0);

@@ -9,7 +9,7 @@ import { LOGIN_QUERY_TIMEOUT_MS } from '#actors/agent/exec/exec-sessions.ts';
 import { createRequestClient, type RequestClient } from '#actors/client/request-client.ts';
 import { getTrustedClock } from '#actors/core/retention-clock.ts';
 import type { HttpResponse, Ports, Subscription } from '#actors/ports/actor.ts';
-import type { AttemptExit, TaskFiles, Transfer } from '#actors/ports/task-files.ts';
+import type { AttemptExit, DiskSpace, TaskFiles, Transfer } from '#actors/ports/task-files.ts';
 import type { Seal } from '#actors/shared/auth/seal.ts';
 import { publishReply } from '#actors/shared/replies.ts';
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
@@ -166,7 +166,7 @@ export class LocalTaskFiles implements TaskFiles {
         .catch(this.warn);
     });
     this.opened = { agentId, server, subscription };
-    this.rotation.recover(attemptIds);
+    if (attemptIds.length > 0) this.rotation.takeOver();
     for (const attemptId of listAttemptsWithInputs(this.inputs))
       if (!attemptIds.includes(attemptId)) this.dropInputs(attemptId);
   }
@@ -212,6 +212,10 @@ export class LocalTaskFiles implements TaskFiles {
       done,
       (failure) => done({ failure }),
     );
+
+  measureDisk(): DiskSpace | undefined {
+    return tryRead(() => measureDiskSpace(this.options.sandboxes));
+  }
 
   reclaimDisk(): number {
     const missingBytes = (path = this.options.sandboxes) => measureDiskSpace(path).missingBytes;

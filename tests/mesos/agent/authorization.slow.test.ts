@@ -31,11 +31,10 @@ const files = {
   open: noop,
   dropInputs: noop,
   reclaimDisk: () => 0,
+  measureDisk: () => undefined,
   rotation: {
-    started: noop,
+    start: noop,
     ended: () => ({ stdoutBytes: 0, stderrBytes: 0 }),
-    followed: noop,
-    read: noop,
   },
   sandboxes: {
     getDirectory: (id) => `/sandboxes/${id}`,
