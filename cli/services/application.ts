@@ -9,23 +9,24 @@ import { NoteSummary } from './file/notes.ts';
 import type { ServiceFile } from './file/service-file.ts';
 import { type FollowOptions, followChange } from './follow.ts';
 import { formatMessage, formatPlan, formatScheduleChange } from './format.ts';
-import { reportLeftovers } from './leftovers.ts';
+import { checkLeftovers } from './leftovers.ts';
 import { type OwnerOptions, requireApplicationOwner } from './owner.ts';
 import { send } from './requests.ts';
+import type { EmptyVolumesOptions } from './volumes.ts';
 
 /** Like the other functions here, returns the exit code. */
 export async function applyFile(
   context: Context,
   file: ServiceFile,
   services: ServiceInput[],
-  options: FollowOptions & OwnerOptions,
+  options: FollowOptions & OwnerOptions & EmptyVolumesOptions,
 ): Promise<number> {
   await requireApplicationOwner(context, file.application, options);
   if (!file.isApplication) {
     const reply = await locateError(file, send(context, 'service.apply', services[0]!));
     return followChange(context, reply, options);
   }
-  await reportLeftovers(context, services);
+  await checkLeftovers(context, services, options);
   const { schedules } = file;
   const reply = await locateError(file, send(context, 'service.applyAll', { services, schedules }));
   for (const change of reply.schedules ?? [])
@@ -43,10 +44,10 @@ export async function planFile(
   context: Context,
   file: ServiceFile,
   services: ServiceInput[],
-  options: OwnerOptions,
+  options: OwnerOptions & EmptyVolumesOptions,
 ): Promise<number> {
   await requireApplicationOwner(context, file.application, options);
-  await reportLeftovers(context, services);
+  await checkLeftovers(context, services, options);
   const reply = file.isApplication
     ? await locateError(
         file,

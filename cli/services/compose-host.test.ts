@@ -10,21 +10,35 @@ const volumes = [
 const project = {
   name: 'shop',
   services: { db: { volumes } },
-  volumes: { data: { name: 'shop_data' } },
+  volumes: { data: { name: 'shop_data' }, media: { name: 'media' } },
 };
 const spec = { name: 'shop-db', constraints: [{ attribute: 'hostname', equals: 'here' }] };
 
 /** `engine` has the lines that each command of Docker prints. Returns the warnings. */
-async function check(engine: Record<string, string[]>, cluster: object = {}) {
+async function check(engine: Record<string, string[]>, cluster: object = {}, emptyVolumes = false) {
   const warnings: string[] = [];
-  const call = async () => ({ agents: [{ hostname: 'here' }], services: [], ...cluster });
+  const call = async () => ({
+    agents: [{ hostname: 'here' }],
+    services: [],
+    volumes: [],
+    name: 'ann',
+    ...cluster,
+  });
   const context = {
     connection: { call },
     report: (line: string) => warnings.push(line),
   };
   const listInEngine = (command: string) => engine[command];
-  const file = { application: 'shop', command: 'docker compose', project, listInEngine };
-  await checkComposeHost(context as unknown as Context, file, [spec as ServiceInput]);
+  const file = {
+    application: 'shop',
+    command: 'docker compose',
+    project,
+    listInEngine,
+    listEngineVolumes: () => engine.volume,
+  };
+  await checkComposeHost(context as unknown as Context, file, [spec as ServiceInput], {
+    emptyVolumes,
+  });
   return warnings.join();
 }
 
@@ -42,9 +56,25 @@ test('refuses to write to a directory beside the container of Compose', async ()
   expect(await check({ ps, volume: [] })).toBe('');
 });
 
-test('names the Docker volumes whose data a new application does not get', async () => {
-  const engine = { ps: ['db,exited,shop_data,3fa9,/srv/db'], volume: ['shop_data'] };
-  expect(await check(engine)).toContain('Docker volumes shop_data, 3fa9;');
-  expect(await check({})).toContain('shop_data, if they exist');
+test('refuses to start a new application without the data in its Docker volumes', async () => {
+  const anonymous = '3f'.repeat(32);
+  const ps = [`db,exited,shop_data,shop_old,${anonymous},/srv/db`];
+  const engine = { ps, volume: ['shop_data', 'shop_old', 'media', 'other'] };
+  await expect(check(engine)).rejects.toThrow(`Docker volumes shop_data, media, ${anonymous}.`);
+  expect(await check(engine, {}, true)).toBe('');
+  expect(await check({})).toContain('shop_data, media, if they exist');
   expect(await check(engine, { services: [{ application: 'shop' }] })).toBe('');
+});
+
+test('refuses a volume of its own where Compose would share that of another project', async () => {
+  const [other, own] = ['blog', 'shop'].map((application) => ({
+    name: `${application}-media`,
+    application,
+    owner: 'ann',
+  }));
+  await expect(check({}, { volumes: [other] })).rejects.toThrow(
+    '{name: blog-media, external: true}',
+  );
+  expect(await check({}, { volumes: [other, own] })).toBe('');
+  expect(await check({ volume: [] }, { volumes: [{ ...other, owner: 'bob' }] })).toBe('');
 });

@@ -1,12 +1,19 @@
 /** Compares a Compose file with this machine: its agent, and what Compose itself has created here. */
+import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
+import { toFullName } from '#protocol/services/spec/names.ts';
 import { listAgents } from '../core/agent-lookup.ts';
 import type { Context } from '../core/context.ts';
 import type { ComposeFile } from './compose/compose-file.ts';
+import type { OwnerOptions } from './owner.ts';
 import { send } from './requests.ts';
+import { type EmptyVolumesOptions, listOwnVolumes, START_EMPTY } from './volumes.ts';
 
-type Source = Pick<ComposeFile, 'application' | 'command' | 'project' | 'listInEngine'>;
+type Source = Pick<
+  ComposeFile,
+  'application' | 'command' | 'project' | 'listInEngine' | 'listEngineVolumes'
+>;
 
 interface Container {
   readonly service: string;
@@ -17,18 +24,24 @@ interface Container {
 
 const CONTAINER_FORMAT = '{{.Label "com.docker.compose.service"}},{{.State}},{{.Mounts}}';
 
-/** Throws BAD_ARGUMENT, and warns of data that a new application does not get. */
+/** Throws BAD_ARGUMENT, also if the application would start without data that Compose gives it. */
 export async function checkComposeHost(
   context: Context,
   file: Source,
   specs: readonly ServiceInput[],
+  options: OwnerOptions & EmptyVolumesOptions = {},
 ): Promise<void> {
   await requireAgent(context, specs);
   const containers = listContainers(file);
   requireStopped(file, containers);
+  if (options.emptyVolumes) return;
+  const volumes = await listOwnVolumes(context, options.owner);
   const { services } = await send(context, 'service.list', {});
-  if (!services.some(({ application }) => application === file.application))
-    reportDockerVolumes(context, file, containers);
+  const isOurs = ({ application }: { application?: string | undefined }) =>
+    application === file.application;
+  requireNoneShared(file, volumes);
+  if (!services.some(isOurs) && !volumes.some(isOurs))
+    checkDockerVolumes(context, file, containers);
 }
 
 async function requireAgent(context: Context, specs: readonly ServiceInput[]): Promise<void> {
@@ -74,18 +87,50 @@ function requireStopped({ project, command }: Source, containers: readonly Conta
   }
 }
 
-function reportDockerVolumes(
+/** Returns the names in Docker of the volumes that Compose would create. */
+function listDeclared({ project }: Source): string[] {
+  return Object.values(project.volumes ?? {}).flatMap((one) =>
+    one?.external ? [] : (one?.name ?? []),
+  );
+}
+
+/** Under Compose, projects share a volume by its `name`. Applications each get their own. */
+function requireNoneShared(file: Source, volumes: readonly VolumeView[]): void {
+  for (const declared of listDeclared(file)) {
+    // This is the name that Compose gives by itself.
+    if (declared.startsWith(`${file.project.name}_`)) continue;
+    if (volumes.some(({ name }) => name === toFullName(file.application, declared))) continue;
+    const shared = volumes.find(
+      ({ name, application }) =>
+        application !== file.application &&
+        (name === toFullName(application, declared) || name === declared.replace('_', '-')),
+    );
+    if (shared !== undefined)
+      throw new MesozooError(
+        'BAD_ARGUMENT',
+        `volumes: ${file.application} would get a volume ${declared} of its own, and not share ${shared.name}. To share it, declare it as {name: ${shared.name}, external: true}. ${START_EMPTY}`,
+      );
+  }
+}
+
+function checkDockerVolumes(
   context: Context,
   file: Source,
   containers: readonly Container[],
 ): void {
-  const labelled = file.listInEngine('volume', 'ls', '--quiet');
-  // Anonymous and external volumes do not have the project's label.
-  const mounted = containers.flatMap(({ mounts }) => mounts).filter((one) => !one.startsWith('/'));
-  const declared = Object.values(file.project.volumes ?? {}).flatMap((one) => one?.name ?? []);
-  const names = [...new Set([...(labelled ?? declared), ...mounted])];
-  if (names.length === 0) return;
-  context.report(
-    `mesozoo: warning: ${file.application} does not get the data in the Docker volumes ${names.join(', ')}${labelled ? '' : ', if they exist'}; to keep it, see "Move from Compose" in docs/guides/compose-files.md`,
-  );
+  const remedy = 'see "Move from Compose" in docs/guides/compose-files.md';
+  const [declared, existing] = [listDeclared(file), file.listEngineVolumes()];
+  if (existing === undefined && declared.length > 0)
+    context.report(
+      `mesozoo: warning: ${file.application} does not get the data in the Docker volumes ${declared.join(', ')}, if they exist; to keep it, ${remedy}`,
+    );
+  const anonymous = containers
+    .filter(({ service }) => Object.hasOwn(file.project.services, service))
+    .flatMap(({ mounts }) => mounts.filter((one) => /^[0-9a-f]{64}$/.test(one)));
+  const names = new Set([...declared.filter((name) => existing?.includes(name)), ...anonymous]);
+  if (names.size > 0)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `${file.application} would start without the data in the Docker volumes ${[...names].join(', ')}. To keep the data, copy it and mount the copy: ${remedy}. ${START_EMPTY}`,
+    );
 }

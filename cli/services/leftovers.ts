@@ -1,56 +1,75 @@
-/** Warns of what `apply` leaves behind: it removes no service, and moves no data. */
+/** Checks what `apply` would leave behind: it removes no service, and moves no data. */
 
+import type { VolumeView } from '#protocol/cluster/volume-api.ts';
+import { formatVolumeList } from '#protocol/cluster/volume-usage.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
-import type { ServiceSummary } from '#protocol/services/service-views.ts';
 import { toShortName } from '#protocol/services/spec/names.ts';
+import { findMounts, getScope } from '#protocol/services/spec/volumes.ts';
 import type { Context } from '../core/context.ts';
+import type { OwnerOptions } from './owner.ts';
 import { send } from './requests.ts';
-import { listVolumes } from './volumes.ts';
+import { type EmptyVolumesOptions, listOwnVolumes, START_EMPTY } from './volumes.ts';
 
-/** `specs` are all services of one file. Call it before they are applied. */
-export async function reportLeftovers(
+/**
+ * `specs` are all services of one file. Call it before they are applied. Warns of the services that
+ * stay, and throws BAD_ARGUMENT if a new one would start without the data of its predecessor.
+ */
+export async function checkLeftovers(
   context: Context,
   specs: readonly ServiceInput[],
+  options: OwnerOptions & EmptyVolumesOptions,
 ): Promise<void> {
   const { application } = specs[0]!;
   if (application === undefined) return;
   const { services } = await send(context, 'service.list', {});
   const members = services.filter((one) => one.application === application);
+  const added = specs.filter(({ name }) => !members.some((one) => one.name === name));
+  if (!options.emptyVolumes && added.some(({ volumes }) => volumes?.length)) {
+    const volumes = await listOwnVolumes(context, options.owner);
+    const formerApplications = members.length === 0 ? [application, undefined] : [application];
+    const unmounted = volumes.filter(
+      (one) =>
+        formerApplications.includes(one.application) &&
+        !specs.some((spec) => findMounts(spec, one.name).length > 0),
+    );
+    for (const spec of added) requireDataKept(spec, volumes, unmounted);
+  }
   for (const { name, state } of members)
     if (state !== 'removing' && !specs.some((spec) => spec.name === name))
       context.report(
         `mesozoo: warning: ${name} is no longer in the file, and stays as it is; to remove it, run: mesozoo service rm ${name}`,
       );
-  if (members.length === 0) await reportUnnamed(context, specs, services);
+  if (members.length > 0) return;
+  const user = await send(context, 'user.get', {});
+  const unnamed = services.filter((one) => one.owner === user.name && !one.application);
+  for (const spec of specs)
+    if (unnamed.some(({ name }) => name === toShortName(spec)))
+      context.report(
+        `mesozoo: warning: ${spec.name} is a new service, and ${toShortName(spec)} stays as it is; to update that one, use a file without a name`,
+      );
 }
 
-/** Reports the caller's services and volumes that the same file would have without its name. */
-async function reportUnnamed(
-  context: Context,
-  specs: readonly ServiceInput[],
-  services: readonly ServiceSummary[],
-): Promise<void> {
-  const user = await send(context, 'user.get', {});
-  const isUnnamed = (one: Pick<ServiceSummary, 'owner' | 'application'>) =>
-    one.owner === user.name && one.application === undefined;
-  const volumes = (await listVolumes(context)).filter(isUnnamed).map(({ name }) => name);
-  for (const spec of specs) {
-    const shortName = toShortName(spec);
-    const mounts = spec.volumes ?? [];
-    const isMounted = (volume: string) =>
-      mounts.some(({ name, scope }) => name === volume && scope !== 'application');
-    const wasMounted = (volume: string) =>
-      mounts.some(
-        ({ name }) => name === volume || `${shortName}-${name}` === volume.replace(/-\d+$/, ''),
-      );
-    const left = volumes.filter((one) => wasMounted(one) && !isMounted(one));
-    if (services.some((one) => isUnnamed(one) && one.name === shortName))
-      context.report(
-        `mesozoo: warning: ${spec.name} is a new service, and ${shortName} stays as it is; to update that one, use a file without a name`,
-      );
-    if (left.length > 0)
-      context.report(
-        `mesozoo: warning: ${spec.name} does not get the data in ${left.join(', ')}; to move it, see "Naming an existing application" in docs/reference/services/applications.md`,
-      );
+/** Looks for the volumes that the service had before the file got its name, or before it was renamed. */
+function requireDataKept(
+  spec: ServiceInput,
+  volumes: readonly VolumeView[],
+  unmounted: readonly VolumeView[],
+): void {
+  for (const mount of spec.volumes ?? []) {
+    const own = { ...spec, volumes: [mount] };
+    // The owner has prepared the new volume, or the service has had it before.
+    if (getScope(mount) === 'external' || volumes.some(({ name }) => findMounts(own, name)[0]))
+      continue;
+    const left = unmounted.filter(({ name, application }) => {
+      const withoutIndex = /^(.+)-\d+$/.exec(name)?.[1];
+      if (application !== undefined) return withoutIndex?.endsWith(`-${mount.name}`);
+      return name === mount.name || withoutIndex === `${toShortName(spec)}-${mount.name}`;
+    });
+    if (left.length === 0) continue;
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `${spec.name} would start without the data in ${formatVolumeList(left.map(({ name }) => name))}. To keep the data, keep the former name, or remove the former service and mount {name: ${left[0]!.name}, path: ${mount.path ?? mount.name}, scope: external}. ${START_EMPTY}`,
+    );
   }
 }

@@ -8,9 +8,22 @@ import { formatDeletion } from '../format/volumes.ts';
 import { formatMessage } from './format.ts';
 import { send } from './requests.ts';
 
+export interface EmptyVolumesOptions {
+  /** New services may start with empty volumes, although data that seems to be theirs exists. */
+  readonly emptyVolumes?: boolean | undefined;
+}
+
+export const START_EMPTY: string = 'To start with empty volumes, pass --empty-volumes';
+
 /** Returns the existing and the lost volumes of all users. */
 export async function listVolumes({ connection }: Context): Promise<readonly VolumeView[]> {
   return (await readAllPages(connection, 'volume.list', { limit: limits.listPage })).volumes;
+}
+
+/** Like `listVolumes`, for one user: by default the caller. */
+export async function listOwnVolumes(context: Context, owner?: string): Promise<VolumeView[]> {
+  const name = owner ?? (await send(context, 'user.get', {})).name;
+  return (await listVolumes(context)).filter((one) => one.owner === name && !one.role);
 }
 
 /** Returns the volumes that are deleted, and reports those that are in use. */

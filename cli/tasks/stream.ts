@@ -326,7 +326,7 @@ class TaskStream {
       }
       if (attemptId !== this.attemptId) return;
       this.unavailableSinceMs = undefined;
-      // The agent keeps only the end of large output, and has discarded the bytes we asked for.
+      // The agent keeps only the end of rotated output, and has discarded the bytes we asked for.
       if (reply.offset > this.offsets[stream]) {
         this.handlers.dropped?.(stream, reply.offset - this.offsets[stream]);
         this.offsets[stream] = reply.offset;

@@ -27,6 +27,7 @@ export const problemCodes = {
   CERTIFICATE_MISSING: 'An ingress host has no certificate for a domain.',
   SECRET_OUTDATED: 'A failed deployment has left a service with the earlier value of a secret.',
   VOLUME_LOST: 'A service has lost a volume, and waits for its owner.',
+  VOLUME_STRANDED: 'A volume is on an agent that no host runs any more, as after a restore.',
   VOLUME_FILLING: 'A volume is at least 80 % full.',
   VOLUME_MOVE_STUCK: 'The move of a volume has made no progress for five minutes.',
   VOLUME_MOVE_FAILED: 'The move of a volume has failed in the last hour.',

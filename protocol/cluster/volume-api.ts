@@ -137,8 +137,10 @@ export interface VolumeView {
   readonly qualifiedName?: string;
   /** The services that mount the volume, if any. Only lists have this field and the next. */
   readonly services?: readonly string[];
-  /** The volume of a `per-agent` instance. It is removed with its host, and does not delay that. */
+  /** The volume of a `per-agent` instance. It cannot move. */
   readonly isPerAgent?: true;
+  /** The volume of the ingress. It is removed with its host, and does not delay that. */
+  readonly isCache?: true;
   /** Remains when the application's services are removed. */
   readonly application?: string | undefined;
   /** Set only for a framework's volume. */

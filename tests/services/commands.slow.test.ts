@@ -256,10 +256,24 @@ test('an application is applied, listed, stopped, started and removed as a whole
     );
   const succeeds = { exitCode: 0 };
   ask('volume.create', { name: 'db-own-0', sizeMiB: 1 });
-  const first = await runApplication('service apply -', 'shop');
+  for (const command of ['plan', 'apply'])
+    expect(await runApplication(`service ${command} -`, 'shop')).toMatchObject({
+      exitCode: 2,
+      stderr: expect.stringContaining(
+        'shop-db would start without the data in the volume db-own-0',
+      ),
+    });
+  const first = await runApplication('service apply --empty-volumes -', 'shop');
   expect(first, first.stderr).toMatchObject(succeeds);
-  expect(first.stderr).toMatch(/shop-db does not get the data in db-own-0.*\n.*, and web stays/);
-  expect(await runApplication('service apply -', '1', ['db'])).toMatchObject(succeeds);
+  expect(first.stderr).toContain(', and web stays');
+  const renamed = { pg: { command: 'true', volumes: [{ name: 'own', sizeMiB: 1 }] } };
+  client.stdin = JSON.stringify({ name: 'shop', services: renamed });
+  expect((await client.run('service', 'apply', '-')).stderr).toContain(
+    'shop-pg would start without the data in the volume shop-db-own-0',
+  );
+  expect(await runApplication('service apply --empty-volumes -', '1', ['db'])).toMatchObject(
+    succeeds,
+  );
   expect((await runApplication('service apply -', 'shop', ['db'])).stderr).toContain(
     'shop-web is no longer in the file',
   );

@@ -55,6 +55,8 @@ export interface VolumeClaim {
   readonly hasRun: boolean;
   /** Whether the volume is that of one instance of a `per-agent` service. */
   readonly isPerAgent: boolean;
+  /** Whether the service can restore the volume's content by itself. */
+  readonly isCache: boolean;
 }
 
 export interface VolumeSize {

@@ -56,7 +56,10 @@ export function addKernelSources(
     yield* listImageProblems(kernel, kernel.frameworks.all());
     yield* listServiceProblems(services, mapHostNames(reports), kernel.clock.wallMs());
     // Agents and frameworks need some time to find a new leader.
-    if (kernel.leader.isSettled()) yield* listStalledWork(kernel, tasks);
+    if (kernel.leader.isSettled()) {
+      yield* listStalledWork(kernel, tasks);
+      yield* volumeController.listStranded((id) => kernel.hosts.findAgent(id) !== undefined);
+    }
     yield* listFillingTables(kernel, hosts.length);
     if (kernel.clock.monotonicMs() - listener.droppedAtMs < DROP_LISTED_MS) yield DROPPED_REQUESTS;
   });

@@ -1,4 +1,4 @@
-/** The advice for a lost volume. */
+/** The advice for a lost or stranded volume. */
 
 import type { Problem } from '#protocol/cluster/problems.ts';
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
@@ -13,6 +13,7 @@ export function describeLoss(
   lost: LostVolume,
   view: VolumeView,
   current: Volume | undefined,
+  isWanted: boolean,
 ): Problem {
   const { cause, agentId, id, sizeMiB, owner } = lost;
   const name = view.qualifiedName!;
@@ -29,6 +30,10 @@ export function describeLoss(
   ].map((step) => `"mesozoo volume ${step}"`);
   // The target of a move was lost, and the copy on its source counts again.
   const hasOldCopy = current?.move?.state === 'failed' && current.move.spareId === id;
+  const withoutData =
+    isWanted || current
+      ? `to start without the data, run "mesozoo volume accept ${name} --empty"`
+      : `no instance needs it now, so to forget it, run "mesozoo volume rm ${name}"`;
   return {
     code: 'VOLUME_LOST',
     severity: 'warning',
@@ -37,6 +42,18 @@ export function describeLoss(
     message: `the volume ${formatVolumeName(view)} is lost, because ${how}`,
     remedy: hasOldCopy
       ? `to continue with its data from before the move, run "mesozoo volume accept ${name}"`
-      : `to restore it, run ${steps.join(', then ')}; to start without the data, run "mesozoo volume accept ${name} --empty"`,
+      : `to restore it, run ${steps.join(', then ')}; ${withoutData}`,
+  };
+}
+
+export function describeStranded(view: VolumeView): Problem {
+  const { id, owner, agentId, hostname } = view;
+  return {
+    code: 'VOLUME_STRANDED',
+    severity: 'warning',
+    object: `volume/${formatVolumeName(view)}`,
+    owner,
+    message: `the volume ${formatVolumeName(view)} is on the agent ${agentId} of ${hostname}, which is away, and which no host of the cluster runs`,
+    remedy: `start that agent; or save volumes/${id} from its data directory, and run "mesozoo agent gone ${agentId} --lose-volumes"`,
   };
 }

@@ -22,7 +22,7 @@ import {
   type Volume,
 } from '../scheduling/ledger/reservations.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
-import { describeLoss } from './lost-volumes.ts';
+import { describeLoss, describeStranded } from './lost-volumes.ts';
 import type { MoveStore } from './move-store.ts';
 import type { VolumeManager } from './volume-manager.ts';
 
@@ -124,10 +124,21 @@ export class VolumeController {
     ];
   }
 
+  /** Lists the volumes whose agent is away, and is not expected back as that of a listed host. */
+  listStranded(isExpected: (agentId: AgentId) => boolean): Problem[] {
+    const { ledger, agents, volumes } = this.deps;
+    return ledger.reservations
+      .allVolumes()
+      .filter(({ agentId }) => !agents.getUnlessOverdue(agentId) && !isExpected(agentId))
+      .filter((one) => volumes.isAtStake(one))
+      .map((one) => describeStranded(this.toView(one, new Map())));
+  }
+
   /** Says how the volume was lost, and what its owner can do. */
   explainLoss(lost: LostVolume): Problem {
     const current = this.deps.ledger.reservations.getNamedVolume(lost.name);
-    return describeLoss(lost, this.toView(lost, new Map()), current);
+    const isWanted = this.deps.volumes.listClaims(lost).some((claim) => claim.isWanted);
+    return describeLoss(lost, this.toView(lost, new Map()), current, isWanted);
   }
 
   /** Throws NO_VOLUME, NOT_ALLOWED, or as `checkGrowth` does. */
@@ -334,11 +345,13 @@ export class VolumeController {
   private toViews(volumes: readonly Volume[]): VolumeView[] {
     const users = this.findUsers(new Set(volumes.map(({ agentId }) => agentId)));
     return volumes.map((one) => {
-      const services = this.deps.volumes.listClaims(one).map(({ service }) => service);
+      const claims = this.deps.volumes.listClaims(one);
+      const services = claims.map(({ service }) => service);
       return {
         ...this.toView(one, users),
         ...(services.length > 0 && { services }),
-        ...(this.deps.volumes.isPerAgent(one) && { isPerAgent: true }),
+        ...(claims.some(({ isPerAgent }) => isPerAgent) && { isPerAgent: true }),
+        ...(this.deps.volumes.isCache(one) && { isCache: true }),
       };
     });
   }

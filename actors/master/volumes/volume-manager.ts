@@ -149,10 +149,10 @@ export class VolumeManager {
     return this.services?.listener?.listClaims(parseQualifiedName(name).name, owner) ?? [];
   }
 
-  /** Whether the volume is that of a `per-agent` instance, which has no use on another agent. */
-  isPerAgent(volume: Volume): boolean {
+  /** Whether the services that use the volume can restore its content by themselves. */
+  isCache(volume: Volume): boolean {
     const claims = this.listClaims(volume);
-    return claims.length > 0 && claims.every(({ isPerAgent }) => isPerAgent);
+    return claims.length > 0 && claims.every(({ isCache }) => isCache);
   }
 
   /** Returns the volumes whose data would be lost with the agent. */
@@ -163,7 +163,7 @@ export class VolumeManager {
   /** A volume whose directory is missing is lost already, and so holds no host back. */
   isAtStake(volume: Volume): boolean {
     const isLost = this.deps.ledger.reservations.getLostVolume(volume.name)?.id === volume.id;
-    return !isLost && !this.isPerAgent(volume);
+    return !isLost && !this.isCache(volume);
   }
 
   /** Whether the loss of the agent would take a volume that Mesos' operator API does not know. */

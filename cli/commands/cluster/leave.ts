@@ -203,11 +203,17 @@ function* describeVolumes(
     return;
   }
   yield `${host} stays, and keeps working, until each of its volumes is moved or given up:`;
-  for (const { id, qualifiedName: name = id, role, services = [], state, usedMiB } of volumes) {
+  for (const volume of volumes) {
+    const { id, qualifiedName: name = id, role, services = [], state, usedMiB } = volume;
     const size = usedMiB === undefined ? [] : [formatMebibytes(usedMiB)];
     const users = services.length > 0 ? [`used by ${services.join(', ')}`] : [];
     const facts = [...size, ...users, ...(state === 'away' ? ['its agent is away'] : [])];
     yield `  ${name}${facts.length > 0 ? ` (${facts.join('; ')})` : ''}`;
+    // Only this host's instance has to stop, and the volume has no use on another host.
+    if (volume.isPerAgent) {
+      yield `    delete it: mesozoo agent drain ${volume.agentId}, and when its instance has stopped: mesozoo volume rm ${name}`;
+      continue;
+    }
     if (role === undefined) yield `    move it:   mesozoo volume move ${name} --to ${targetHost}`;
     const stops = services.map((service) => `mesozoo service stop ${service} && `);
     yield `    delete it: ${stops.join('')}mesozoo volume rm ${name}`;

@@ -77,11 +77,13 @@ Examples:
   setAction(deps, run, runOnce);
 }
 
+type FileOptions = Parameters<typeof applyFile>[3] & ComposeOptions & { readonly print?: true };
+
 function addFileCommands(service: Command, deps: CommandDeps): void {
   const setFileAction = (command: Command, run: typeof applyFile) =>
     addClusterOptions(addFileOptions(command))
       .argument('<file>', 'a service file in YAML or JSON, or a compose.yaml; - reads stdin')
-      .action(async (path: string, options: FollowOptions & ComposeOptions & { print?: true }) => {
+      .action(async (path: string, options: FileOptions) => {
         const { openFile } = await importOpenFile();
         const { file, compose } = await openFile(path, deps.platform, options);
         if (options.print) return void deps.platform.stdout.write(file.text);
@@ -89,7 +91,7 @@ function addFileCommands(service: Command, deps: CommandDeps): void {
         for (const warning of file.warnings)
           deps.platform.stderr.write(`mesozoo: warning: ${warning}\n`);
         await runWithCluster(deps, command, async (context) => {
-          if (compose) await checkComposeHost(context, compose, services);
+          if (compose) await checkComposeHost(context, compose, services, options);
           return run(context, file, services, options);
         });
       });
@@ -117,6 +119,7 @@ function addFileOptions(command: Command): Command {
     .option('--owner <user>', "for operators: the file's application is that of this user")
     .option('--var <NAME=VALUE>', 'set a variable of the file; repeatable', append)
     .option('--env-file <file>', 'read variables and secrets from this file; repeatable', append)
+    .option('--empty-volumes', 'start new services with empty volumes, and leave their former data')
     .option('--compose', 'read a Compose file (default: if it is named [docker-]compose.y[a]ml)')
     .option('--no-compose', 'read a service file, whatever its name')
     .option('-p, --project-name <name>', "Compose's project name")

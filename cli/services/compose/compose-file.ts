@@ -110,6 +110,12 @@ export class ComposeFile {
     return status === 0 ? stdout.split('\n').filter(Boolean) : undefined;
   }
 
+  /** Returns the names of all of the engine's volumes; undefined without access to an engine. */
+  listEngineVolumes(): string[] | undefined {
+    const { status, stdout } = this.runDocker(['volume', 'ls', '--quiet']);
+    return status === 0 ? stdout.split('\n').filter(Boolean) : undefined;
+  }
+
   private get fileFlags(): string[] {
     return this.paths.flatMap((path) => ['-f', path]);
   }

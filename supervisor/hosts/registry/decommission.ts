@@ -64,7 +64,7 @@ export function buildHostView(host: Host, allAgents: readonly AgentEntry[]): Hos
 export async function fetchVolumes(connection: Connection): Promise<VolumeView[]> {
   const request = { limit: limits.listPage };
   const { volumes } = await readAllPages(connection, 'volume.list', request, REQUEST_OPTIONS);
-  return volumes.filter(({ state, isPerAgent }) => state !== 'lost' && !isPerAgent);
+  return volumes.filter(({ state, isCache }) => state !== 'lost' && !isCache);
 }
 
 /** Returns what `mesozoo leave` shows before it waits. Rejects with MesozooError. */

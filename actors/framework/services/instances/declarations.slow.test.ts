@@ -52,8 +52,12 @@ test('the data of a VOLUME is not left behind silently', () => {
     { name: 'db', path: '/var/db', sizeMiB: 1 },
   ];
   expect(() => world.apply({ ...app, volumes })).toThrow('without its data in web-at.var.db-0');
-  world.deploy({ ...app, image: 'other', volumes: volumes.slice(0, 1) });
-  expect(getNotes()).toContain('web-at.var.db-<index>, which this one does not mount');
+  world.apply({ ...app, image: 'other', volumes: volumes.slice(0, 1) });
+  expect(JSON.stringify(world.finish())).toContain('the new image has no VOLUME /var/db');
+  expect(listPaths()).toEqual(['/var', '/var/db']);
+  const kept = { name: 'at.var.db', path: '/data', scope: 'instance' } as const;
+  world.deploy({ ...app, image: 'other', volumes: [volumes[0]!, kept] });
+  expect(listPaths()).toEqual(['/var', '/data']);
 });
 
 test.each([{ maxSurge: 1 }, { maxUnavailable: 0 }, { canary: 1 }])(

@@ -187,19 +187,6 @@ describe('loss', () => {
     expect(world.call('volume.create', { name: 'db-data-0', sizeMiB: 10 }).agentId).toBe(other);
   });
 
-  test('the volume of a per-agent instance goes with its agent, and is no loss', () => {
-    world.apply({ ...withSize(10), name: 'edge', count: 'per-agent', listen: undefined });
-    world.run(5_000);
-    const used = listVolumes()
-      .filter((one) => !one.isPerAgent)
-      .map((one) => one.agentId);
-    const { agentId } = world.agents.find((one) => !used.includes(one.agentId))!;
-    expect(listVolumes()).toHaveLength(5);
-    world.call('cluster.gone', { agentId });
-    world.run(5_000);
-    expect(listVolumes().map(({ state }) => state)).toEqual(Array(4).fill('used'));
-  });
-
   test('neither a restart nor a new service of the name bypasses the decision', () => {
     markGone();
     world.call('service.restart');
@@ -339,5 +326,77 @@ describe('changes', () => {
     expect(() => world.apply({ count: 1, volumes: [{ name: 'uploads', sizeMiB: 1 }] })).toThrow(
       'without its data in uploads',
     );
+  });
+});
+
+describe('the volume of a per-agent instance', () => {
+  const toId = (digit: number) => `second-${String(digit).repeat(16)}-S1`;
+  const listCodes = () => world.call('cluster.state').problems!.map(({ code }) => code);
+  const join = (digit: number) => {
+    const agent = world.addAgent({}, {}, toId(digit));
+    agent.hostname = 'second';
+    agent.register();
+    world.run(10_000);
+    return agent;
+  };
+  const listRunningOn = () => world.running.map(({ agent }) => agent.agentId).sort();
+  let old: ReturnType<typeof join>;
+
+  beforeEach(() => {
+    world = new ServiceCluster([{}]);
+    old = join(1);
+    world.deploy({ ...withSize(10), count: 'per-agent', listen: undefined });
+  });
+
+  test('holds its agent back until it is removed', () => {
+    const { agentId } = old;
+    const { name } = listVolumes().find((one) => one.agentId === agentId)!;
+    expect(() => world.call('cluster.gone', { agentId })).toThrow('AGENT_HAS_VOLUMES');
+    expect(() => world.call('volume.remove', { name })).toThrow('VOLUME_IN_USE');
+    world.call('cluster.drain', { agentId });
+    world.run(30_000);
+    world.call('volume.remove', { name });
+    world.call('cluster.gone', { agentId });
+    world.run(5_000);
+    expect([listCodes(), listVolumes().length, world.status.state]).toEqual([[], 1, 'healthy']);
+  });
+
+  test.each(['before', 'after'])(
+    'is awaited by its host, which gets a new agent %s the old one is marked as gone',
+    (order) => {
+      const { name } = listVolumes().find((one) => one.agentId === old.agentId)!;
+      old.silent = true;
+      old.attempts.clear();
+      world.run(60_000);
+      expect(listCodes()).toContain('VOLUME_STRANDED');
+      if (order === 'before') join(2);
+      expect(listRunningOn()).toEqual(['a1']);
+      world.call('cluster.gone', { agentId: old.agentId, loseVolumes: true });
+      world.run(5_000);
+      if (order === 'after') join(2);
+      world.failOver();
+      world.addAgent({}, { disk: 1_000_000 }, 'a9');
+      world.run(15_000);
+      expect(listRunningOn()).toEqual(['a1', 'a9']);
+      expect(listCodes()).toContain('VOLUME_LOST');
+      if (order === 'after') world.call('volume.create', { name, sizeMiB: 10 });
+      world.call('volume.accept', { name, empty: true });
+      world.run(15_000);
+      expect(listRunningOn()).toEqual(['a1', 'a9', toId(2)]);
+      expect(listVolumes().find((one) => one.name === name)?.agentId).toBe(toId(2));
+    },
+  );
+
+  test('is used again by its agent, if that returns after all', () => {
+    const { id } = listVolumes().find((one) => one.agentId === old.agentId)!;
+    old.silent = true;
+    old.attempts.clear();
+    world.run(60_000);
+    join(2);
+    old.silent = false;
+    old.register();
+    world.run(30_000);
+    const process = world.running.find(({ agent }) => agent === old);
+    expect(process?.launch.volumes).toMatchObject([{ id }]);
   });
 });

@@ -5,8 +5,13 @@ import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { INGRESS_PROGRAM } from '#protocol/services/ingress.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
-import { withImageVolumes } from '#protocol/services/spec/image-volumes.ts';
+import {
+  listImageVolumes,
+  listMountTargets,
+  withImageVolumes,
+} from '#protocol/services/spec/image-volumes.ts';
 import { describeApplication } from '#protocol/services/spec/names.ts';
 import {
   findMounts,
@@ -18,6 +23,7 @@ import {
 import {
   type Definition,
   getTargetVersion,
+  getVersion,
   listLiveVersions,
   type Service,
 } from '../model/records.ts';
@@ -92,14 +98,43 @@ export function listClaims(
     if (claim === undefined) return [];
     const { application, scope, number } = claim;
     const { name, chart, stableVersion } = service;
-    const isWanted =
-      chart.value !== 'removing' &&
-      (scope !== 'instance' || listWantedIndexes(service).includes(index));
-    const hasRun = number === stableVersion;
-    const isPerAgent = scope === 'instance' && service.count === PER_AGENT;
     const { isActive } = chart;
-    return { service: name, application, scope, isWanted, isActive, hasRun, isPerAgent };
+    const isPerAgent = scope === 'instance' && service.count === PER_AGENT;
+    // A drained or absent agent keeps its index, but has no instance.
+    const indexes = isPerAgent && isActive ? service.volatile.indexes : listWantedIndexes(service);
+    const isWanted =
+      chart.value !== 'removing' && (scope !== 'instance' || indexes.includes(index));
+    const hasRun = number === stableVersion;
+    const isCache = isPerAgent && hasCacheVolumes(getTargetVersion(service));
+    return { service: name, application, scope, isWanted, isActive, hasRun, isPerAgent, isCache };
   });
+}
+
+/** The ingress keeps only certificates, which it can order again. */
+export function hasCacheVolumes({ request }: Definition): boolean {
+  return request.argv?.[0] === INGRESS_PROGRAM;
+}
+
+/** Returns an error if the next version's image no longer declares a VOLUME that has data. */
+export function explainAbandonedVolume(
+  { serviceHost }: Deps,
+  service: Service,
+  next: Definition,
+): string | undefined {
+  if (service.stableVersion === undefined) return undefined;
+  const { volumes = [] } = withImageVolumes(next);
+  const mounted = listMountTargets(next);
+  const abandoned = listImageVolumes(getVersion(service, service.stableVersion)).find(
+    ({ name, path }) =>
+      !mounted.includes(path!) &&
+      !volumes.some((one) => one.name === name) &&
+      listWantedIndexes(service).some((index) =>
+        serviceHost.volumes.find(`${service.name}-${name}-${index}`, service.owner),
+      ),
+  );
+  if (abandoned === undefined) return undefined;
+  const { name, path } = abandoned;
+  return `the new image has no VOLUME ${path}, so it would start without that data: mount {name: ${name}, path: …, scope: instance} where it expects it. To start afresh, run "mesozoo service rm ${service.name}" first`;
 }
 
 export function explainForeignVolume(name: string, holder: string | undefined): string {

@@ -1,6 +1,10 @@
 /** Chooses the agents of a `per-agent` service. The allocator still decides whether and when they run. */
 
+import type { CandidateAgent } from '#actors/client/system/service-host.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
+import { parseJoinedHost, toSuccessorPattern } from '#protocol/agents/agent-ids.ts';
+import type { VolumeView } from '#protocol/cluster/volume-api.ts';
+import type { AgentId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { hasVolumes } from '#protocol/services/spec/image-volumes.ts';
 import {
@@ -12,7 +16,7 @@ import {
   listInstances,
   type Service,
 } from '../model/records.ts';
-import { findVolumeAgent, listInstanceVolumes } from '../needs/volumes.ts';
+import { hasCacheVolumes, listInstanceVolumes } from '../needs/volumes.ts';
 import type { Deps } from '../store/deps.ts';
 import { BINDING_RULES, collectAllowedIds, IMPLIED_RULES } from './rules.ts';
 
@@ -82,20 +86,17 @@ export function assignAgentIndexes(
   // The index names the volumes on the agent, so it is reserved for the agent's return.
   const assigned = new Map(
     service?.agentIndexes.filter(
-      ([agentId, index]) => wanted.has(agentId) || occupied.has(index) || hasVolumes(definition),
+      ([agentId, index]) =>
+        wanted.has(agentId) ||
+        occupied.has(index) ||
+        (hasVolumes(definition) && !serviceHost.isAgentGone(agentId)),
     ),
   );
-  const taken = new Set(assigned.values());
+  const needsIndexes = wanted.values().some((agentId) => !assigned.has(agentId));
+  const withVolumes =
+    hasVolumes(definition) && needsIndexes ? assignByVolumes(deps, task, wanted, assigned) : [];
+  const taken = new Set([...assigned.values(), ...withVolumes]);
   let unused = 0;
-  // Volumes from before a change to per-agent, or from a removed service, keep their indexes.
-  if (hasVolumes(definition) && wanted.values().some((agentId) => !assigned.has(agentId)))
-    for (let index = 0; index < limits.instancesPerService; index++) {
-      const volumes = listInstanceVolumes(deps, definition, owner, index);
-      const agentId = findVolumeAgent(volumes.filter(({ scope }) => scope === 'instance'));
-      if (agentId === undefined || taken.has(index)) continue;
-      if (!assigned.has(agentId)) assigned.set(agentId, index);
-      taken.add(index);
-    }
   for (const agentId of wanted) {
     if (assigned.has(agentId)) continue;
     while (taken.has(unused) || occupied.has(unused)) unused += 1;
@@ -107,6 +108,57 @@ export function assignAgentIndexes(
   }
   const indexes = Array.from(wanted, (agentId) => assigned.get(agentId)!);
   return { assigned: [...assigned], indexes: indexes.sort((a, b) => a - b) };
+}
+
+/**
+ * Gives the indexes that have volumes, also lost ones, to the hosts of these volumes, and returns them.
+ * The volumes may be from before a change to per-agent, or from a removed service. A host that has
+ * returned with a new agent, as after a restore, inherits its index. Its instance then waits for
+ * the volume, instead of starting with an empty one. Changes `wanted` and `assigned`.
+ */
+function assignByVolumes(
+  deps: Deps,
+  { owner, definition }: { readonly owner: string; readonly definition: Definition },
+  wanted: Set<string>,
+  assigned: Map<string, number>,
+): number[] {
+  const { serviceHost } = deps;
+  const agents = serviceHost.listAgents([]).filter(({ agentId }) => wanted.has(agentId));
+  const holders = new Map(Array.from(assigned, ([agentId, index]) => [index, agentId]));
+  const indexes: number[] = [];
+  for (let index = 0; index < limits.instancesPerService; index++) {
+    const names = listInstanceVolumes(deps, definition, owner, index).flatMap(({ name, scope }) =>
+      scope === 'instance' ? name : [],
+    );
+    // A volume that replaces a lost one comes after it.
+    const volume = serviceHost.volumes.list(names, owner).at(-1);
+    if (volume === undefined) continue;
+    indexes.push(index);
+    const holder = holders.get(index);
+    const isAway = (serviceHost.getAgent(volume.agentId)?.state ?? 'away') === 'away';
+    const successors = agents
+      .filter((agent) => !hasCacheVolumes(definition) && isSuccessor(agent, volume))
+      .map(({ agentId }) => agentId);
+    const heir = isAway
+      ? successors.find((id) => (assigned.get(id) ?? index) === index)
+      : undefined;
+    if (heir !== undefined) wanted.delete(volume.agentId);
+    const next = heir ?? volume.agentId;
+    const isFree = holder === undefined || holder === volume.agentId || successors.includes(holder);
+    if (!isFree || assigned.has(next) || serviceHost.isAgentGone(next)) continue;
+    if (holder !== undefined) assigned.delete(holder);
+    assigned.set(next, index);
+  }
+  return indexes;
+}
+
+/** A joined host is known by its name. Agents that are started by hand may share theirs. */
+function isSuccessor({ agentId, hostname }: CandidateAgent, volume: VolumeView): boolean {
+  return (
+    agentId !== volume.agentId &&
+    toSuccessorPattern(agentId as AgentId) === toSuccessorPattern(volume.agentId as AgentId) &&
+    (hostname === volume.hostname || parseJoinedHost(agentId) !== undefined)
+  );
 }
 
 function selectsSameAgents({ request: a }: Definition, { request: b }: Definition): boolean {

@@ -37,11 +37,16 @@ function listMounts(deps: Deps, name: string, owner: string) {
  * from their other volumes or their application's networks, and they could never start.
  */
 export function createVolumeFilter(deps: Deps, name: string, owner: string) {
-  const allowed = listMounts(deps, name, owner).map(({ task }) => {
+  const allowed = listMounts(deps, name, owner).map(({ service, volume, task }) => {
     // An application that is still bound to the lost agent will follow the new volume.
     const boundTo = findBoundAgent(deps.store, task.definition);
     const isUnbound = boundTo !== undefined && deps.serviceHost.isAgentGone(boundTo);
-    return collectAllowedIds(deps, task, isUnbound ? ['network'] : []);
+    const agentIds = collectAllowedIds(deps, task, isUnbound ? ['network'] : []);
+    // An agent runs only one index of a `per-agent` service.
+    if (volume.scope === 'instance')
+      for (const [agentId, index] of service.agentIndexes)
+        if (index !== task.index) agentIds.delete(agentId);
+    return agentIds;
   });
   return (agentId: string) => allowed.every((agentIds) => agentIds.has(agentId));
 }

@@ -79,8 +79,9 @@ export class ServiceCluster {
   addAgent(
     attributes: Record<string, string> = {},
     total: Partial<StandardResources> = {},
+    agentId = `a${this.agents.length + 1}`,
   ): FakeAgent {
-    const agent = this.cluster.agent(`a${this.agents.length + 1}`, this.master, total, attributes);
+    const agent = this.cluster.agent(agentId, this.master, total, attributes);
     agent.onLaunch = (launch) => this.start(agent, launch);
     this.agents.push(agent);
     return agent;
