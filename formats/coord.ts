@@ -4,3 +4,8 @@
 export function upgradeIdentity(stored: { readonly format: number }): unknown {
   return stored.format === 2 ? { ...stored, format: 3, clusterVersion: '1.0' } : stored;
 }
+
+/** Releases 1.0 and 1.1 wrote log entries and snapshots in format 1, which has no ballot. */
+export function hasBallot(format: number): boolean {
+  return format > 1;
+}

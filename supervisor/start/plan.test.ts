@@ -104,6 +104,11 @@ test.each<[string, Situation, object]>([
     { options: { anonymous: 'off' }, hasChanges: false },
   ],
   [
+    'the old variable of a unit',
+    { env: { MESOZOO_ANONYMOUS: 'auto' } },
+    { options: { anonymous: 'off' } },
+  ],
+  [
     'a handover with a setting that its record cannot have',
     { saved: { znodeDataMib: 64 }, handover: { orderId: 'a', timeoutMs: 1, settings: {} } },
     { options: { znodeDataMib: 64 }, hasChanges: false },

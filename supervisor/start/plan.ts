@@ -96,7 +96,8 @@ export function planHost(
   const forOneStart = Object.entries(rawOptions).filter(([key]) => !findSetting(key));
   const options = parseUpOptions({
     ...Object.fromEntries(forOneStart),
-    ...readFallbackVariables(env),
+    // A unit has stored its variables.
+    ...upgradeSettings(readFallbackVariables(env)),
     ...settings,
   });
   const role = chooseRole(enrollment, options.nats);

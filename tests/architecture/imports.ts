@@ -24,7 +24,11 @@ const getServiceLayer = (path: string) =>
 
 /** For each file of steps, the files that open its store. No other code may know an old format. */
 const STORE_OPENERS: Readonly<Record<string, readonly string[]>> = {
-  'formats/coord.ts': ['actors/coord/log/identity.ts'],
+  'formats/coord.ts': [
+    'actors/coord/log/identity.ts',
+    'actors/coord/znodes/codec/entry-codec.ts',
+    'actors/coord/znodes/snapshot/snapshot-codec.ts',
+  ],
   'formats/host.ts': ['supervisor/start/earlier-release.ts', 'supervisor/hosts/registry/store.ts'],
   'formats/grants.ts': ['actors/shared/auth/grants.ts'],
   'formats/tasks.ts': ['actors/master/leadership/migration.ts'],

@@ -2,9 +2,10 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { decodeBootstrap } from '#actors/coord/log/identity.ts';
+import { bootstrapIdentity, decodeBootstrap, saveIdentity } from '#actors/coord/log/identity.ts';
+import { OLDEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
-import { bootstrapCluster, type CoordDisk } from './bootstrap.ts';
+import { bootstrapCluster, type CoordDisk, copyOutdatedVolumes } from './bootstrap.ts';
 
 let root: string;
 let disks: readonly CoordDisk[];
@@ -86,4 +87,32 @@ it('writes nothing if one disk has data, so that a wiped disk rejoins', async ()
   writeFileSync(join(state, 'identity'), 'some');
   expect(await bootstrapCluster(disks)).toBeUndefined();
   expect(readdirSync(disks[0]?.data as string)).toEqual([]);
+});
+
+it('copies the state of every volume, until a coord has seen the migrated tree', () => {
+  const write = (path: string, content: Uint8Array | string) => {
+    mkdirSync(join(path, '..'), { recursive: true });
+    writeFileSync(path, content);
+  };
+  const stamp = ({ member, data }: CoordDisk, clusterVersion: string) => {
+    const identity = bootstrapIdentity({ clusterId: 'c-1', members: [member] }, member);
+    const replace = (name: string, content: Uint8Array) =>
+      write(join(data, 'state', name), content);
+    saveIdentity({ replace }, { ...identity, clusterVersion }, () => undefined);
+  };
+  const copy = () => copyOutdatedVolumes(disks, () => undefined);
+  expect(copy()).toEqual([]);
+  for (const disk of disks) stamp(disk, '1.2');
+  for (const name of ['master-1/history.sqlite', 'agent-1/state/agent', 'agent-1/volumes/a/b'])
+    write(join(root, name), name);
+  const coord = ['state', 'state/identity', 'state/identity.copy'];
+  expect(copy().map((path) => readdirSync(path, { recursive: true }).sort())).toEqual([
+    ['state', 'state/agent'],
+    coord,
+    coord,
+    coord,
+    ['history.sqlite'],
+  ]);
+  stamp(disks[1]!, OLDEST_CLUSTER_VERSION);
+  expect(copy()).toEqual([]);
 });

@@ -4,6 +4,7 @@
  * its length. The previous format has no ballot, which NO_BALLOT stands for.
  */
 
+import { hasBallot } from '#formats/coord.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
 import { type Ballot, NO_BALLOT } from '#protocol/core/ids.ts';
@@ -63,7 +64,7 @@ export function readEntryHead(reader: ByteReader): {
 } {
   const format = reader.u8();
   assertFormat('logEntry', format, 'an entry of the replicated log');
-  const ballot = format === formatVersions.logEntry ? (reader.varuint() as Ballot) : NO_BALLOT;
+  const ballot = hasBallot(format) ? (reader.varuint() as Ballot) : NO_BALLOT;
   const wallMs = reader.varuint();
   if (wallMs >= WALL_MS_MAX) throw decodeError('the time is too large');
   const count = reader.varuint();

@@ -3,6 +3,7 @@
  * Each consists of length, kind and body. Chunk boundaries may fall anywhere.
  */
 
+import { hasBallot } from '#formats/coord.ts';
 import { assert } from '#protocol/core/errors.ts';
 import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
 import {
@@ -192,8 +193,7 @@ function readBody(reader: ByteReader, kind: number): SnapshotRecord {
 function readHead(reader: ByteReader): SnapshotHead {
   const format = reader.u8();
   assertFormat('znodeTree', format, "the snapshot's znode tree");
-  // A snapshot from before the cluster version 1.2 has no ballot, and no upgrade rewrites it.
-  const ballot = format === formatVersions.znodeTree ? (reader.varuint() as Ballot) : NO_BALLOT;
+  const ballot = hasBallot(format) ? (reader.varuint() as Ballot) : NO_BALLOT;
   const slot = reader.varuint() as Slot;
   const zxid = reader.varuint() as Zxid;
   const members = readList(reader, () => {

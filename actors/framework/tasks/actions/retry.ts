@@ -268,7 +268,7 @@ function resubmit(
   };
   if (isSender(request)) {
     if (options.changes !== undefined) throw createFixedSenderError(request);
-    // The request is built anew, because release 1.3 stored senders without limits.
+    // A sender always gets today's script and limits, whatever was stored.
     return submit('notificationRetry', {
       owner: task.owner,
       request: { ...toSenderRequest(request), ...identity },
