@@ -11,6 +11,8 @@ jobs:
       matrix:
         command:
           - npm test -- workloads
+          # The data of every real release, on three hosts. Another workload's failure must not hide this result.
+          - npm test -- workloads tests/hosts/lab/releases.
           - npm test -- guest
           - npm test -- long
           - npm test -- newest
