@@ -106,7 +106,7 @@ export const limits = {
   retainedRequests: 50_000,
   retainedBytes: 64 * 1024 * 1024,
   retainedMs: 120_000,
-  /** A task request without a key is at most one task if NATS delays it by less than this. */
+  /** A task request without a key runs at most once if NATS delays it by less than this. */
   requestDelayMs: 5_000,
   taskRequestBytes: 64 * 1024,
   /**

@@ -2,14 +2,13 @@
  * Checks the contract of published task requests (docs/reference/tasks/nats.md):
  *
  * 1. With a key, and repeated until it is answered, a request is exactly one task.
- * 2. Without a key it is at most one, whatever fails.
- * 3. None that a master has heard and retains is lost, except equal ones whose flow began before or
- *    soon after that master's start or reconnection.
+ * 2. Without a key it runs at most once, whatever fails. Any further task is held.
+ * 3. None that a master has heard and retains is lost.
  */
 import type { Violations } from '../core/violations.ts';
 
-/** The guide's bound for "soon", and for the pause that ends a flow. */
-export const FLOW_PAUSE_MS = 15_000;
+/** A standby learns of a commit within this time, and may hear an equal request meanwhile. */
+const ANNOUNCEMENT_MS = 50;
 
 /** All requests with one name. They have equal bytes. */
 export interface PublishRecord {
@@ -23,6 +22,13 @@ export interface PublishRecord {
   readonly outcomes: Map<string, number>;
   /** The task ids and error codes in replies. */
   readonly answers: Set<string>;
+  /** The outcomes and answers that the cluster has marked as possible repeats. */
+  readonly inDoubt: Set<string>;
+  /**
+   * The times around a copy that a route has lost without breaking a connection. No master knows of
+   * that loss, so it cannot be told from the delay of an equal request.
+   */
+  readonly routeLosses: { readonly fromMs: number; readonly toMs: number }[];
 }
 
 export interface Publish {
@@ -33,59 +39,53 @@ export interface Publish {
 /** What one process of a master had heard at a time when it must have passed all of it on. */
 export interface HeardPublishes {
   readonly master: string;
-  /** Its start or latest reconnection. */
-  readonly connectedAtMs: number;
   readonly publishes: readonly Publish[];
 }
 
 /** Checks the first two sentences. */
 export function checkOutcomes(record: PublishRecord, violations: Violations): void {
-  const { kind, publishedAtMs, outcomes, answers } = record;
+  const { kind, publishedAtMs, outcomes, answers, inDoubt } = record;
+  const certain = [...outcomes].filter(([id]) => !inDoubt.has(id));
   // Comparing at each outcome keeps a later loss from hiding a repetition.
   const isRepeated =
     kind === 'plain'
-      ? outcomes.values().some((atMs, at) => atMs < (publishedAtMs[at] ?? Number.POSITIVE_INFINITY))
-      : new Set([...outcomes.keys(), ...answers]).size > 1;
+      ? certain.some(([, atMs], at) => atMs < (publishedAtMs[at] ?? Number.POSITIVE_INFINITY))
+      : new Set([...outcomes.keys(), ...answers]).difference(inDoubt).size > 1;
+  if (inDoubt.size > 0 && (kind === 'keyed' || kind === 'repeated'))
+    violations.report('publish-not-lost', `${describe(record)}; one with a key is held`);
   if (isRepeated) violations.report('publish-not-repeated', describe(record));
   if (kind === 'repeated' && (outcomes.size === 0 || answers.size === 0))
     violations.report('publish-not-lost', describe(record));
 }
 
-/** Checks the third sentence. With `mayLoseAnswers`, NATS may have lost replies and error events. */
+/** Checks the third sentence. With `isLossy`, NATS may have lost any message unnoticed. */
 export function checkHeard(
-  { master, connectedAtMs, publishes }: HeardPublishes,
-  mayLoseAnswers: boolean,
+  { master, publishes }: HeardPublishes,
+  isLossy: boolean,
   violations: Violations,
 ): void {
   for (const [record, heard] of Map.groupBy(publishes, ({ record }) => record)) {
-    const { kind, isInvalid, outcomes, answers } = record;
-    if (isInvalid && mayLoseAnswers) continue;
+    const { kind, isInvalid, publishedAtMs, outcomes, answers, routeLosses } = record;
+    if (isInvalid && isLossy) continue;
     const lacksOutcomesSince = (sinceMs: number) =>
-      [...outcomes.values()].filter((atMs) => atMs >= sinceMs).length <
+      [...outcomes.values()].filter((atMs) => atMs >= sinceMs - ANNOUNCEMENT_MS).length <
       heard.filter(({ atMs }) => atMs >= sinceMs).length;
-    const coveredFlows = listFlowStarts(record).filter(
-      (atMs) => atMs >= connectedAtMs + FLOW_PAUSE_MS,
-    );
-    // Even in an excepted flow, each dropped request is matched by the outcome of an unheard one.
-    // But that outcome may be an error event that a leader has committed and not sent. A successor
-    // can send it only if it retains the request, so we cannot count on it.
-    const mayLackEvents = isInvalid && heard.length < record.publishedAtMs.length;
+    const heardAtMs = heard.map(({ atMs }) => atMs).sort((one, other) => one - other);
+    // Comparing from each request on keeps the task of an earlier, unheard one from hiding a loss.
+    // But if NATS has lost that one unnoticed, its receipt cannot be told from that of a later one.
+    const startsMs = heardAtMs
+      .filter((atMs, at) => !isLossy || atMs === publishedAtMs[at])
+      .filter((atMs) => !routeLosses.some(({ fromMs, toMs }) => fromMs <= atMs && atMs < toMs));
     const isLost =
       kind === 'plain'
-        ? [...(mayLackEvents ? [] : [0]), ...coveredFlows].some(lacksOutcomesSince)
+        ? [0, ...startsMs].some(lacksOutcomesSince)
         : !isInvalid && outcomes.size === 0;
-    const isUnanswered = kind === 'asked' && !mayLoseAnswers && answers.size === 0;
+    const isUnanswered = kind === 'asked' && !isLossy && answers.size === 0;
     if (isLost || isUnanswered)
       violations.report('publish-not-lost', `${describe(record)}; ${master} heard ${heard.length}`);
   }
 }
 
-function listFlowStarts({ publishedAtMs }: PublishRecord): number[] {
-  return publishedAtMs.filter(
-    (atMs, at) => at === 0 || atMs - publishedAtMs[at - 1]! >= FLOW_PAUSE_MS,
-  );
-}
-
-function describe({ name, publishedAtMs, outcomes, answers }: PublishRecord): string {
-  return `${publishedAtMs.length} × ${name} gave ${outcomes.size} tasks or error events, and the replies [${[...answers]}]`;
+function describe({ name, publishedAtMs, outcomes, answers, inDoubt }: PublishRecord): string {
+  return `${publishedAtMs.length} × ${name} gave ${outcomes.size} tasks or error events (${inDoubt.size} in doubt), and the replies [${[...answers]}]`;
 }

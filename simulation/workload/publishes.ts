@@ -7,11 +7,11 @@ import type { MasterActor } from '#actors/master/master.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
+import { holdCauseTexts } from '#protocol/tasks/hold-causes.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import {
   checkHeard,
   checkOutcomes,
-  FLOW_PAUSE_MS,
   type HeardPublishes,
   type Publish,
   type PublishRecord,
@@ -39,7 +39,11 @@ const COMMIT_MS = 300;
 /** A broken connection or route works again within this time. */
 const REPAIR_MS = 10_000;
 const REPEAT_MS = 1_000;
-/** The bursts take turns, so each name pauses for longer than `FLOW_PAUSE_MS`. */
+/** Long enough for a leader to forget the unmatched receipts of a flow that has paused. */
+const QUIET_MS = 18_000;
+/** A request and then its receipt may each be late, and a master waits for a late copy after that. */
+const LATE_MS = 15_000;
+/** The bursts take turns, so each name pauses for about `QUIET_MS`. */
 const BURSTS = { names: 8, durationMs: 2_500 };
 /** After the faults, forwarded requests and late duplicates have this long to appear. */
 const SETTLE_MS = 18_000;
@@ -51,7 +55,7 @@ const FORM_WEIGHTS = { equal: 2, burst: 4, unique: 2, asked: 2, keyed: 1, repeat
 const ROLE_CHANGE = /^chart retention /;
 /** The latency of a master that has just started, so that the leader overtakes its reads. */
 const SLOW_START = { latenciesUs: [0, 20_000, 20_000], durationMs: 1_000 };
-const TASK_PATH = new RegExp(`^${treePaths.tasks}/../([^/]+)$`);
+const TASK_PATH = new RegExp(`^${treePaths.tasks}/../([^/]+)(/state)?$`);
 const subjects = createSubjects(CLUSTER);
 
 export class PublishWorkload implements Workload {
@@ -76,19 +80,23 @@ export class PublishWorkload implements Workload {
     this.nodes = Array.from({ length: this.random.pick([2, profile.masters]) }, (_, index) =>
       makeMasterNode(world, index + 1, logOracle),
     );
+    const recordsByTask = new Map<string, PublishRecord>();
     logOracle.onSlot((slot) => {
       for (const operation of appliedOperations(slot)) {
         if (operation.kind !== 'create') continue;
-        const taskId = TASK_PATH.exec(operation.path)?.[1];
+        const [, taskId, isState] = TASK_PATH.exec(operation.path) ?? [];
         if (taskId === undefined) continue;
-        const { request } = JSON.parse(Buffer.from(operation.data!).toString());
-        this.records.get(request.name)!.outcomes.set(taskId, world.nowMs);
+        const { request, holdCause, chart } = JSON.parse(Buffer.from(operation.data!).toString());
+        if (!isState) {
+          recordsByTask.set(taskId, this.records.get(request.name)!);
+          recordsByTask.get(taskId)!.outcomes.set(taskId, world.nowMs);
+        } else if (holdCause === 'repeat' && chart.held)
+          recordsByTask.get(taskId)!.inDoubt.add(taskId);
       }
     });
     world.server.intercept = ({ subject, to, payload }) =>
       subject === subjects.endpoint('task.submit') ? this.route(to, payload) : 'deliver';
     this.recordDeliveries();
-    this.excuseLeadersWithoutReceipts(logOracle);
     world.events.listen((name, event) => {
       if (event === 'process started') this.slowDownIfRestarted(name);
     });
@@ -140,39 +148,12 @@ export class PublishWorkload implements Workload {
     };
   }
 
-  /**
-   * No standby listens before the cluster has receipts. A leader from that time that is deposed
-   * without them must drop its requests, because it cannot tell which of them a successor has served.
-   * The same holds for a master that is elected at its start, and deposed before its first read of
-   * the receipts has ended. It has never been a standby.
-   */
-  private excuseLeadersWithoutReceipts(logOracle: LogOracle): void {
-    const earlyLeaders = new Set<string>();
-    const starting = new Set<string>();
-    const excuse = (name: string) =>
-      this.heardAtMs.delete(this.nodes.find((node) => node.name === name)!.process.actor!);
-    let hasReceipts = false;
-    logOracle.onSlot((slot) => {
-      for (const operation of appliedOperations(slot))
-        hasReceipts ||= operation.kind === 'create' && operation.path === treePaths.receipts;
-    });
-    this.world.events.listen((name, event) => {
-      if (event === 'process started') starting.add(name);
-      if (event === 'log deposed' && starting.has(name)) excuse(name);
-      if (!ROLE_CHANGE.test(event)) return;
-      if (/> (leading|standby.following)$/.test(event)) starting.delete(name);
-      const wasEarlyLeader = earlyLeaders.delete(name);
-      if (event.endsWith('> leading') && !hasReceipts) earlyLeaders.add(name);
-      if (event.endsWith('leading > off') && wasEarlyLeader) excuse(name);
-    });
-  }
-
   /** Notes that all that this master has heard, also as a standby, must have an outcome. */
   private recordOwed({ name, process }: Master): void {
     const publishes = [...(this.heardAtMs.get(process.actor!) ?? [])]
       .filter(([, atMs]) => this.world.nowMs - atMs >= COMMIT_MS)
       .map(([publish]) => publish);
-    this.owed.push({ master: name, connectedAtMs: process.connectedAtMs, publishes });
+    this.owed.push({ master: name, publishes });
   }
 
   private startPublisher(number: number): void {
@@ -184,10 +165,11 @@ export class PublishWorkload implements Workload {
       inbox,
     });
     connection.subscribe(subjects.taskEvents('*'), ({ payload }) => {
-      const { state, name, taskId } = decode(payload).value as Record<string, string>;
-      const outcomes = this.records.get(name!)?.outcomes;
-      if (state === 'TASK_ERROR' && !outcomes?.has(taskId!))
-        outcomes?.set(taskId!, this.world.nowMs);
+      const { state, name, taskId, message } = decode(payload).value as Record<string, string>;
+      const record = this.records.get(name!);
+      if (state !== 'TASK_ERROR' || record === undefined || record.outcomes.has(taskId!)) return;
+      record.outcomes.set(taskId!, this.world.nowMs);
+      if (message!.includes(holdCauseTexts.repeat)) record.inDoubt.add(taskId!);
     });
     connection.subscribe(`${inbox}.*`, ({ subject, payload, status }) => {
       const { taskId, error } = decode(payload).value as {
@@ -241,12 +223,23 @@ export class PublishWorkload implements Workload {
   private route(to: string, payload: Uint8Array): Fate {
     const { brokenRoute, random } = this;
     const leftMs = brokenRoute?.to === to ? brokenRoute.untilMs - this.world.nowMs : 0;
-    if (leftMs > 0) return brokenRoute!.drops ? 'lose' : { delayMs: leftMs };
+    if (leftMs > 0 && brokenRoute!.drops) {
+      this.recordRouteLoss(this.records.get(decode(payload).value.name as string)!);
+      return 'lose';
+    }
+    if (leftMs > 0) return { delayMs: leftMs };
     const { chance, msMax } = Buffer.from(payload).includes('"slow') ? LONG_DELAY : SKEW;
     if (!random.chance(chance)) return 'deliver';
     // A stalled route may have held the request already. The contract bounds the sum of the delays.
     const allowedMs = this.sentAtMs.get(payload)! + LONG_DELAY.msMax - this.world.nowMs;
     return { delayMs: Math.min(random.between(0, msMax), Math.max(0, allowedMs)) };
+  }
+
+  /** A master that has just connected takes the lost request for the late copy of any earlier one. */
+  private recordRouteLoss({ routeLosses }: PublishRecord): void {
+    const { nowMs } = this.world;
+    const hasJoined = this.nodes.some(({ process }) => nowMs - process.connectedAtMs < LATE_MS);
+    routeLosses.push({ fromMs: hasJoined ? 0 : nowMs, toMs: nowMs + LATE_MS });
   }
 
   private getRecord(name: string, kind: PublishRecord['kind'], isInvalid: boolean): PublishRecord {
@@ -257,6 +250,8 @@ export class PublishWorkload implements Workload {
       publishedAtMs: [],
       outcomes: new Map(),
       answers: new Set(),
+      inDoubt: new Set(),
+      routeLosses: [],
     };
     this.records.set(name, record);
     return record;
@@ -267,7 +262,7 @@ export class PublishWorkload implements Workload {
     const { random, nodes } = this;
     const leader = nodes.find(isElected)!;
     const victim = random.chance(0.75) ? leader : random.pick(nodes);
-    const healthyMs = random.chance(0.15) ? FLOW_PAUSE_MS + 3000 : random.between(JOIN_MS, 1500);
+    const healthyMs = random.chance(0.15) ? QUIET_MS : random.between(JOIN_MS, 1500);
     const next = () => this.whenHealthy(healthyMs, () => this.injectFault());
     const harmSuccessor = () => {
       const successor = nodes.find((node) => node !== victim && isElected(node));

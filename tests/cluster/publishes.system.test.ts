@@ -20,7 +20,7 @@ let cluster: TestCluster;
 let client: NatsConnection;
 
 beforeAll(async () => {
-  cluster = await startCluster({ coords: 1, agents: 1, relays: 'masters', http: true });
+  cluster = await startCluster({ coords: 1, agents: 1, relays: 'masters' });
   client = await cluster.client();
 }, 120_000);
 afterAll(() => cluster.stop());
@@ -36,12 +36,6 @@ async function waitForStandby(): Promise<void> {
   const warmUp = new Publisher(client, `warm-up-${randomUUID()}`, 'true');
   await warmUp.publishWhile(() => warmUp.published < 3);
   await warmUp.waitForTasks(WAIT_MS);
-}
-
-async function readDropped(master: string): Promise<number> {
-  const port = cluster.httpPorts.masters[Number(master.at(-1)) - 1];
-  const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
-  return Number(/^mesozoo_master_dropped_requests_total\S* (\d+)/m.exec(metrics)![1]);
 }
 
 async function waitUntilDeposed(leader: string): Promise<void> {
@@ -98,7 +92,7 @@ it.each(Object.keys(faults))(
   180_000,
 );
 
-it('drops and reports equal publishes whose flow began before the standby, and repeats none', async () => {
+it('holds equal publishes whose flow began before the standby, and loses none', async () => {
   const leader = await cluster.leadingMaster();
   const standby = leader === 'master-1' ? 'master-2' : 'master-1';
   const older = new Publisher(client, 'older', 'true');
@@ -112,17 +106,21 @@ it('drops and reports equal publishes whose flow began before the standby, and r
   await waitForStandby();
   isListening = true;
   await publishing;
-  // The standby may have taken the receipt of a request that it has missed for that of a later
-  // one. Its count of dropped requests is exact only after the leader has caught up once, which on
-  // a busy machine does not happen while the flow lasts.
+  // The standby then has an unmatched receipt for each request that it has missed.
   while ((await older.listTasks()).length < older.published) await pause(50);
   cluster.signal(leader, 'SIGKILL');
   await Promise.all([older, newer].map((each) => each.publishWhile(() => newer.published < 10)));
   expect(await newer.waitForTasks(WAIT_MS)).toHaveLength(10);
-  await expect.poll(() => readDropped(standby), { timeout: WAIT_MS }).toBeGreaterThanOrEqual(5);
-  const countOutcomes = async () => (await older.listTasks()).length + (await readDropped(standby));
-  await expect.poll(countOutcomes, { timeout: WAIT_MS }).toBeGreaterThanOrEqual(older.published);
-  expect((await older.listTasks()).length).toBeLessThanOrEqual(older.published);
+  const countTasks = async () => (await older.listTasks()).length;
+  await expect.poll(countTasks, { timeout: WAIT_MS }).toBeGreaterThanOrEqual(older.published);
+  const tasks = await older.listTasks();
+  const held = tasks.filter(({ holdCause }) => holdCause === 'repeat');
+  expect(held.length).toBeGreaterThanOrEqual(5);
+  expect(tasks.length - held.length).toBeLessThanOrEqual(older.published);
+  const release = { do: 'release', cause: 'repeat' };
+  expect(await requestJson(client, 'mz.task.bulk', release)).toMatchObject({ count: held.length });
+  const states = (await older.waitForTasks(WAIT_MS)).map(({ state }) => state);
+  expect(states).toEqual(Array(tasks.length).fill('TASK_FINISHED'));
 }, 180_000);
 
 it('creates one task for each key that is repeated until it is answered, if all masters are killed', async () => {

@@ -8,7 +8,7 @@
  * expects. Leaders write none until the cluster has had a standby.
  *
  * Plain messages have no sequence number, so equal requests are counted: each receipt cancels one.
- * A master that has missed requests thus retains too few equal ones, but never too many.
+ * A receipt that finds none puts an equal request in doubt, and a leader holds the task of that one.
  */
 import { hash } from 'node:crypto';
 import { retentionMachine } from '#machines/scheduling/retention.ts';
@@ -27,7 +27,7 @@ import { type Message, type Messages, readMessage } from './messages.ts';
 import { ReceiptFollower } from './receipt-follower.ts';
 import { readReceipts, type StoredReceipts } from './receipts.ts';
 import { type Answered, hasKey, type Retained, RetainedRequests } from './retained-requests.ts';
-import { TICK_MS, UnmatchedReceipts } from './unmatched-receipts.ts';
+import { LATE_TICKS, STANDBY_DOUBT_TICKS, TICK_MS } from './unmatched-receipts.ts';
 
 /** The leadership that serves the requests. */
 export interface SubmissionSink {
@@ -48,6 +48,8 @@ const DIGESTS_PER_MESSAGE = 10_000;
 
 export class SubmissionListener {
   readonly requests = new RetainedRequests();
+  private readonly follower = new ReceiptFollower(this.requests);
+  readonly unmatched = this.follower.unmatched;
   /** The number of requests that were dropped or truncated, for the metric. */
   droppedCount = 0;
   /** The monotonic time at which that number last grew. */
@@ -59,12 +61,14 @@ export class SubmissionListener {
   private readonly client: CoordClient;
   private readonly digestKey: string;
   private readonly peerSubject: string;
-  private readonly follower: ReceiptFollower;
-  private readonly unmatched: UnmatchedReceipts;
   private readonly lifecycle: Lifecycle<typeof retentionMachine>;
   private readonly subscriptions = new Map<string, Subscription>();
   /** By subject: dropped requests that may have no receipt. */
   private readonly dropped = new Map<string, number>();
+  /** The `late` digests for the next announcement. */
+  private readonly late: string[] = [];
+  /** Monotonic: since then this master has heard every request, unless NATS has lost one. */
+  private listeningSinceMs = 0;
   private loggedCount = 0;
   private sink: SubmissionSink | undefined;
   private reader: { cancel(): void } | undefined;
@@ -78,8 +82,6 @@ export class SubmissionListener {
     this.client = client;
     this.digestKey = new Seal(options.digest).deriveName('the digests of task requests');
     this.peerSubject = createSubjects(options.cluster).submissions();
-    this.unmatched = new UnmatchedReceipts(clock);
-    this.follower = new ReceiptFollower(this.requests, this.unmatched);
     const actions = {
       stopListening: () => this.stopListening(),
       readReceipts: () => this.read(),
@@ -152,20 +154,16 @@ export class SubmissionListener {
 
   /**
    * Tells all masters that the leader has committed and answered these requests. Call it before they
-   * are released. The receipts before the index `settled` are older than `limits.requestDelayMs`.
+   * are released.
    */
-  announce(handled: readonly Omit<Answered, 'index'>[], settled: number): void {
+  announce(handled: readonly Omit<Answered, 'index'>[]): void {
     if (!this.hasReceipts) return;
-    const sinceMs = this.ports.clock.monotonicMs() - limits.requestDelayMs;
     let at = 0;
     do {
       const some = handled.slice(at, at + DIGESTS_PER_MESSAGE);
       const from = this.follower.addOwn(some);
       const digests = some.map(({ request }) => request.digest);
-      const settledDigests = digests.filter((digest) =>
-        this.requests.isQuietSince(digest, sinceMs),
-      );
-      this.send({ type: 'handled', from, digests, settled, settledDigests });
+      this.send({ type: 'handled', from, digests, late: this.late.splice(0) });
       at += DIGESTS_PER_MESSAGE;
     } while (at < handled.length);
   }
@@ -184,6 +182,7 @@ export class SubmissionListener {
       if (this.subscriptions.has(subject)) return;
       this.subscriptions.set(subject, this.ports.transport.subscribe(subject, handler));
     };
+    if (this.subscriptions.size === 0) this.noteGap();
     if (this.hasReceipts) subscribe(this.peerSubject, ({ payload }) => this.receive(payload));
     for (const subjects of [createSubjects(cluster), createSubjects(cluster, '*')])
       subscribe(subjects.endpoint('task.submit'), (delivery) => this.hear(delivery));
@@ -193,7 +192,18 @@ export class SubmissionListener {
     for (const subscription of this.subscriptions.values()) subscription.unsubscribe();
     this.subscriptions.clear();
     this.follower.startAt(undefined);
-    this.requests.clear();
+    this.doubtAll();
+  }
+
+  private noteGap(): void {
+    this.listeningSinceMs = this.ports.clock.monotonicMs();
+    this.follower.addGap(this.listeningSinceMs);
+  }
+
+  /** Any retained request may have been handled, with no receipt that we could read. */
+  private doubtAll(): void {
+    for (const request of this.requests.all)
+      if (!hasKey(request)) this.unmatched.add(request.digest);
   }
 
   private hear(delivery: Delivery): void {
@@ -202,17 +212,7 @@ export class SubmissionListener {
     const body = Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString('latin1');
     // An HMAC takes ten times as long, and a truncated hash cannot be extended either.
     const digest = hash('sha256', this.digestKey + header + body).slice(0, DIGEST_DIGITS);
-    if (this.mayBeHandled(delivery, digest)) this.unmatched.take(digest);
-    else this.retain(delivery, digest);
-  }
-
-  /**
-   * A receipt can arrive before its request, which NATS may delay. Retaining the request then could
-   * run its task twice, so the unmatched receipt cancels it. A leader serves a request with an
-   * idempotency key all the same: that is safe, and its sender may be waiting for an answer.
-   */
-  private mayBeHandled(delivery: Delivery, digest: string): boolean {
-    return this.unmatched.has(digest) && (this.sink === undefined || !hasKey(delivery));
+    this.retain(delivery, digest);
   }
 
   private retain(delivery: Delivery, digest: string, forward?: Messages['missed']): void {
@@ -229,11 +229,9 @@ export class SubmissionListener {
     // A view would keep the connection's whole read buffer.
     const payload = Buffer.from(overflows ? delivery.payload.subarray(0, 1) : delivery.payload);
     const isTruncated = overflows || forward?.isTruncated === true;
-    const mayBeLate = forward === undefined && this.unmatched.takeSettled(digest);
-    const heard = { subject, reply, messageId, trace, payload, digest, isTruncated, mayBeLate };
-    // A standby forwards only what it has heard this long ago.
-    const ageMs = forward === undefined ? 0 : limits.requestDelayMs;
-    const request = this.requests.add(heard, this.ports.clock.monotonicMs() - ageMs);
+    const heard = { subject, reply, messageId, trace, payload, digest, isTruncated };
+    const request = this.requests.add(heard, this.ports.clock.monotonicMs());
+    if (forward?.doubt !== undefined) this.unmatched.add(digest);
     this.sink?.add(request);
     this.scheduleTick();
   }
@@ -260,33 +258,50 @@ export class SubmissionListener {
    * A standby has retained a request for long without a receipt, and forwards it: we may have
    * missed it while we reconnected to NATS. We take it unless we have an equal one, or have handled
    * one since the standby's position. In that case the standby may only lack the receipt.
+   * Copies in doubt become held tasks, unless they have followed their receipts at once and we have
+   * listened all that time: then they are late ones.
    */
   private onForwarded(missed: Messages['missed']): void {
-    const { digest, position, count } = missed;
+    const { digest, count, doubt } = missed;
+    const { position } = doubt ?? missed;
+    const listenedMs = this.ports.clock.monotonicMs() - this.listeningSinceMs;
     if (this.sink?.mayServe !== true || this.requests.findOldest(digest) !== undefined) return;
     // This causes an announcement, from which the standby learns that it lacks receipts.
     if (this.sink.hasHandledSince(digest, position)) this.sink.answerAgain([]);
-    else
+    else if (doubt?.ageMs !== undefined && listenedMs > doubt.ageMs + limits.requestDelayMs) {
+      this.late.push(digest);
+      this.sink.answerAgain([]);
+    } else
       for (let copy = 0; copy < count && !this.requests.isFull; copy++)
         this.retain({ ...missed, trace: missed.traces?.[copy] ?? undefined }, digest, missed);
   }
 
   private onAnnounced(announcement: Messages['handled']): void {
-    const { from, digests } = announcement;
+    const { from, digests, late = [] } = announcement;
+    const { gap } = this.follower;
+    gap.newerFrom = Math.min(gap.newerFrom, from);
     this.follower.confirm(from + digests.length);
-    this.unmatched.settle(announcement);
     // A leader hears its own announcements, and perhaps its successor's before it is deposed.
     if (this.lifecycle.matches('leading')) return;
     const isApplied = this.follower.applyAnnounced(from, digests);
     if (!isApplied && !this.lifecycle.matches('standby.reading')) this.suspectGap();
-    // The leader lives, and would have handled a new request by now, unless it has missed it.
-    const beforeMs = this.ports.clock.monotonicMs() - limits.requestDelayMs;
-    for (const { digest } of this.requests.takeLate(beforeMs)) this.unmatched.doubt(digest);
+    if (isApplied) for (const digest of late) this.removeLate(digest);
     if (this.requests.all.size === 0) this.dropped.clear();
     this.scheduleTick();
   }
 
+  private removeLate(digest: string): void {
+    const beforeMs = this.ports.clock.monotonicMs() - limits.requestDelayMs;
+    let copy = this.requests.findOldest(digest);
+    const takeReceipt = () => this.follower.overtaking.take(digest) && this.unmatched.take(digest);
+    while (copy !== undefined && copy.heardAtMs < beforeMs && takeReceipt()) {
+      this.requests.remove(copy);
+      copy = this.requests.findOldest(digest);
+    }
+  }
+
   private onReconnected(): void {
+    this.noteGap();
     if (!this.suspectGap() && this.hasReceipts) this.sink?.answerAgain(this.follower.unconfirmed);
   }
 
@@ -297,7 +312,7 @@ export class SubmissionListener {
 
   private read(): void {
     const { client } = this;
-    const from = this.follower.position;
+    const { position: from, gap } = this.follower;
     this.reader?.cancel();
     // We have no session at the moment. `beginSession` is called for the next one, and reads then.
     if (client.state !== 'connected' && client.state !== 'suspended') return;
@@ -305,6 +320,7 @@ export class SubmissionListener {
     this.reader = readReceipts({ ...this.ports, client }, from ?? 0, (stored) => {
       if (stored === undefined) this.restart(undefined);
       else this.applyStored(stored, from);
+      gap.newerFrom = Math.min(gap.newerFrom, stored?.next ?? 0);
       this.scheduleTick();
       // A standby's first read began before it listened for announcements, so it may have missed
       // receipts in between. It therefore reads once more.
@@ -335,17 +351,12 @@ export class SubmissionListener {
 
   /**
    * Follows the receipts from `position` on. If we followed them before, some that we have not seen
-   * are gone, and any retained request may have been handled. Serving it could run its task twice,
-   * so we keep only the requests with an idempotency key.
+   * are gone.
    */
   private restart(position: number | undefined): void {
     if (this.hasReceipts) {
-      this.ports.log.warn('receipts are gone; dropping the retained task requests without a key');
-      for (const request of this.requests.all) {
-        if (!request.isTruncated && hasKey(request)) continue;
-        this.requests.remove(request);
-        if (this.sink !== undefined) this.countDropped(request.subject);
-      }
+      this.ports.log.warn('receipts are gone; retained task requests without a key may be repeats');
+      this.doubtAll();
     }
     this.follower.startAt(position);
     if (position !== undefined) this.listen();
@@ -362,7 +373,8 @@ export class SubmissionListener {
   }
 
   private scheduleTick(): void {
-    if (this.isTickScheduled || (this.requests.all.size === 0 && this.unmatched.isEmpty)) return;
+    const isInDoubt = !this.unmatched.isEmpty || !this.follower.overtaking.isEmpty;
+    if (this.isTickScheduled || (this.requests.all.size === 0 && !isInDoubt)) return;
     this.isTickScheduled = true;
     this.ports.clock.after(TICK_MS, () => {
       this.isTickScheduled = false;
@@ -373,40 +385,27 @@ export class SubmissionListener {
   private tick(): void {
     const { clock, log } = this.ports;
     const oldestMs = clock.monotonicMs() - limits.retainedMs;
-    const waiting = this.lifecycle.matches('leading') ? this.sink!.waiting : this.requests.all;
+    const isLeading = this.lifecycle.matches('leading');
+    const waiting = isLeading ? this.sink!.waiting : this.requests.all;
     for (const request of waiting) {
       if (request.heardAtMs >= oldestMs) break;
       this.requests.remove(request);
+      this.unmatched.take(request.digest);
       waiting.delete(request);
       this.countDropped(request.subject);
     }
     this.follower.expire(oldestMs);
-    this.unmatched.tick();
-    if (this.droppedCount > this.loggedCount)
-      log.error('dropped task requests that no leader has confirmed', {
-        count: this.droppedCount - this.loggedCount,
-      });
-    if (this.lifecycle.matches('leading')) this.reportDoubted();
-    if (this.droppedCount > this.loggedCount) this.droppedAtMs = clock.monotonicMs();
+    this.unmatched.tick(isLeading ? LATE_TICKS : STANDBY_DOUBT_TICKS, this.requests);
+    this.follower.overtaking.tick(LATE_TICKS, this.requests);
+    const count = this.droppedCount - this.loggedCount;
+    if (count > 0) {
+      log.error('dropped task requests that no leader has confirmed', { count });
+      this.droppedAtMs = clock.monotonicMs();
+    }
     this.loggedCount = this.droppedCount;
     if (this.lifecycle.matches('standby.following'))
-      for (const message of listForwards(this.requests.all, this.follower.position!, this.ports))
+      for (const message of listForwards(this.requests, this.follower, this.ports))
         this.send(message);
     this.scheduleTick();
-  }
-
-  /**
-   * Reports the requests that an unmatched receipt has cancelled, although they may have been new,
-   * equal ones. Only a leader does, because a standby's doubt loses no request while the leader
-   * lives.
-   */
-  private reportDoubted(): void {
-    const count = this.unmatched.takeDoubtedCount();
-    if (count === 0) return;
-    this.droppedCount += count;
-    this.ports.log.warn(
-      'dropped task requests that an earlier leader may have handled; give equal requests an idempotency key each',
-      { count },
-    );
   }
 }

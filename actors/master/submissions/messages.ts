@@ -20,15 +20,19 @@ const messages = {
   handled: {
     from: integer(),
     digests: list(anyText),
-    /** Since 1.4: the receipts before this index are older than `limits.requestDelayMs`. */
-    settled: optional(integer()),
-    /** Since 1.4: the requests of all receipts so far with one of these digests are that old. */
-    settledDigests: optional(list(anyText)),
+    /** Since 1.5: the copies with these digests that were forwarded in doubt are late ones. */
+    late: optional(list(anyText)),
   },
   /** A standby has `count` copies of this request left after the receipts before `position`. */
   missed: {
     position: integer(),
     count: integer(1),
+    /**
+     * Since 1.5: the copies are in doubt. The outer `position` is then 0, for which a leader of 1.4
+     * refuses them. If they may have followed their receipts at once, `ageMs` is the time for which
+     * the standby has had some.
+     */
+    doubt: optional(record({ position: integer(), ageMs: optional(integer()) })),
     digest: anyText,
     subject: anyText,
     reply: optional(anyText),

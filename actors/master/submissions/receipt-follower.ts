@@ -2,33 +2,52 @@
 import { limits } from '#protocol/core/limits.ts';
 import type { Receipt } from './receipts.ts';
 import type { Answered, RetainedRequests } from './retained-requests.ts';
-import type { UnmatchedReceipts } from './unmatched-receipts.ts';
+import { UnmatchedReceipts } from './unmatched-receipts.ts';
 
 const EARLY_ANNOUNCEMENTS_MAX = 1_000;
+
+/** A time in which this master has heard no requests: before its start, or a reconnection. */
+interface Gap {
+  /** Monotonic. */
+  readonly endedAtMs: number;
+  /** The receipts from this index on are newer than the gap. Infinite until that is known. */
+  newerFrom: number;
+}
 
 export class ReceiptFollower {
   /** The index of the next receipt. Undefined while leaders write none. */
   position: number | undefined;
   /** Handled requests whose answers no announcement has confirmed, oldest first. */
   unconfirmed: Answered[] = [];
+  gap: Gap = { endedAtMs: 0, newerFrom: 0 };
+  readonly unmatched = new UnmatchedReceipts();
+  /**
+   * The unmatched receipts that an equal request has followed at once, or still may. Only for these
+   * may a copy be discarded. They are never renewed, as the others are for as long as a flow lasts.
+   */
+  readonly overtaking = new UnmatchedReceipts();
   private readonly requests: RetainedRequests;
-  private readonly unmatched: UnmatchedReceipts;
   /** The answers to all receipts before this index have reached NATS. */
   private confirmedUpTo = 0;
   /** Announcements beyond `position`, which wait until the tree has been read. */
   private early: (readonly [from: number, digests: readonly string[]])[] = [];
 
-  constructor(requests: RetainedRequests, unmatched: UnmatchedReceipts) {
+  constructor(requests: RetainedRequests) {
     this.requests = requests;
-    this.unmatched = unmatched;
   }
 
   /** Skips all receipts before `position`. */
   startAt(position: number | undefined): void {
     this.position = position;
     this.confirmedUpTo = position ?? 0;
-    this.unmatched.forgetSettled();
     this.unconfirmed = [];
+  }
+
+  /** Extends the last gap instead if its receipts have not been applied yet. */
+  addGap(nowMs: number): void {
+    const isOpen = this.position !== undefined && this.position < this.gap.newerFrom;
+    const endedAtMs = isOpen ? this.gap.endedAtMs : nowMs;
+    this.gap = { endedAtMs, newerFrom: Number.POSITIVE_INFINITY };
   }
 
   /** Returns false if receipts are missing before these. */
@@ -73,8 +92,14 @@ export class ReceiptFollower {
   private apply(receipt: Receipt, index: number): void {
     const [digest] = receipt;
     const request = this.requests.findOldest(digest);
-    if (request === undefined) this.unmatched.add(digest, index);
-    else {
+    const { endedAtMs, newerFrom } = this.gap;
+    // A receipt from the gap probably belongs to a request that we have missed. If it removed one
+    // that we have heard since, and the leader has failed, that request would be lost.
+    if (request === undefined || (index < newerFrom && request.heardAtMs >= endedAtMs)) {
+      this.unmatched.add(digest);
+      this.overtaking.add(digest);
+    } else {
+      this.unmatched.renew(digest);
       this.requests.remove(request);
       this.awaitConfirmation({ request, receipt, index });
     }

@@ -12,11 +12,6 @@ export interface Retained extends Delivery {
   readonly digest: string;
   /** For lack of memory only the first byte of the payload was kept, so it can only be refused. */
   readonly isTruncated: boolean;
-  /**
-   * The request arrived just after a settled receipt of an equal one. It is new, unless NATS has
-   * delayed it for longer than `limits.requestDelayMs`, as when this host was frozen.
-   */
-  readonly mayBeLate: boolean;
   /** Monotonic. */
   readonly heardAtMs: number;
 }
@@ -34,10 +29,8 @@ const TRUNCATED_BYTES_MAX = 16 * 1024 * 1024;
 export class RetainedRequests {
   /** In order of arrival. */
   readonly all = new Set<Retained>();
-  /** By digest. */
-  private readonly copies = new Map<string, Set<Retained>>();
-  /** By digest: when the newest copy was heard, even if it has been removed before older ones. */
-  private readonly lastHeardAtMs = new Map<string, number>();
+  /** By digest. `sinceMs` is the monotonic time since which there has always been a copy. */
+  private readonly byDigest = new Map<string, { copies: Set<Retained>; sinceMs: number }>();
   private bytes = 0;
 
   get isFull(): boolean {
@@ -49,24 +42,24 @@ export class RetainedRequests {
     return this.all.size < limits.retainedRequests && this.bytes < bytesMax;
   }
 
-  /**
-   * Returns a copy with `mayBeLate` only if there is no other. If a receipt cancelled the marked copy
-   * first, the standby would forward the unmarked one, and its task could run twice.
-   */
   findOldest(digest: string): Retained | undefined {
-    const copies = this.copies.get(digest);
-    return copies?.values().find(({ mayBeLate }) => !mayBeLate) ?? copies?.values().next().value;
+    return this.byDigest.get(digest)?.copies.values().next().value;
   }
 
-  /** Whether there are copies, and none has arrived since the monotonic time `atMs`. */
-  isQuietSince(digest: string, atMs: number): boolean {
-    return (this.lastHeardAtMs.get(digest) ?? Number.POSITIVE_INFINITY) <= atMs;
+  countCopies(digest: string): number {
+    return this.byDigest.get(digest)?.copies.size ?? 0;
+  }
+
+  /** The request for which this copy stands may be older than it is, but not older than this time. */
+  getRetainedSinceMs({ digest }: Retained): number {
+    return this.byDigest.get(digest)!.sinceMs;
   }
 
   add(heard: Omit<Retained, 'heardAtMs'>, heardAtMs: number): Retained {
     const request = Object.assign(heard, { heardAtMs });
-    this.copies.set(request.digest, (this.copies.get(request.digest) ?? new Set()).add(request));
-    this.lastHeardAtMs.set(request.digest, heardAtMs);
+    const entry = this.byDigest.get(request.digest) ?? { copies: new Set(), sinceMs: heardAtMs };
+    entry.copies.add(request);
+    this.byDigest.set(request.digest, entry);
     this.all.add(request);
     this.bytes += countBytes(request);
     return request;
@@ -75,26 +68,9 @@ export class RetainedRequests {
   remove(request: Retained): void {
     if (!this.all.delete(request)) return;
     this.bytes -= countBytes(request);
-    const copies = this.copies.get(request.digest)!;
+    const { copies } = this.byDigest.get(request.digest)!;
     copies.delete(request);
-    if (copies.size > 0) return;
-    this.copies.delete(request.digest);
-    this.lastHeardAtMs.delete(request.digest);
-  }
-
-  /** Removes the copies that may be late, and were heard before the monotonic time `beforeMs`. */
-  takeLate(beforeMs: number): Retained[] {
-    const late: Retained[] = [];
-    for (const request of this.all) {
-      if (request.heardAtMs >= beforeMs) break;
-      if (request.mayBeLate) late.push(request);
-    }
-    for (const request of late) this.remove(request);
-    return late;
-  }
-
-  clear(): void {
-    for (const request of this.all) this.remove(request);
+    if (copies.size === 0) this.byDigest.delete(request.digest);
   }
 }
 

@@ -1,11 +1,14 @@
 /** NATS delivers a request to the masters at different times, or to only one of them. */
 import { describe, expect, test } from 'vitest';
+import { pack, unpack } from '#protocol/core/codec.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { FLOW_PAUSE_MS } from '#simulation/checkers/publishes.ts';
 import type { Fate } from '#simulation/network/server.ts';
 import { readDropped, start, task } from './testing/masters.ts';
 
 const LONGEST_DELAY_MS = limits.requestDelayMs - 10;
+/** Long enough for forwarding, and for a leader to forget its unmatched receipts. */
+const FLOW_PAUSE_MS = 15_000;
+const STANDBY_DOUBT_MS = 31_000;
 
 /** `setRoute` decides what happens to the requests on their way to one master. */
 function startWithRoutes(masterCount = 2) {
@@ -34,26 +37,72 @@ describe.each(['start', 'reconnection'])(
       return started;
     }
 
-    test('a failover drops 3 of that flow, reports them, and drops no others', () => {
-      const { cluster, masters, publish, count, replace } = missRequests();
+    test('a failover holds 3 of that flow, and one request releases them', () => {
+      const { cluster, masters, publish, count, countHeld, replace } = missRequests();
       publish('same', 20, 1_000);
       masters[0].kill();
       publish('same', 10);
       publish('other', 10);
       replace(masters[0], masters[1]);
       cluster.run(1_000);
-      expect([count('same'), count('other'), readDropped(masters[1])]).toEqual([30, 10, 3]);
+      expect([count('same'), countHeld('same'), count('other')]).toEqual([30, 3, 10]);
+      expect(cluster.ask('cluster.overview', {}).problems).toContainEqual(
+        expect.objectContaining({ message: '3 tasks are held that may repeat an earlier request' }),
+      );
+      cluster.ask('task.bulk', { do: 'release', cause: 'repeat' });
+      expect([count('same'), countHeld('same'), readDropped(masters[1])]).toEqual([33, 0, 0]);
     });
 
-    test('a failover drops none of the next flow', () => {
-      const { cluster, masters, publish, count, replace } = missRequests();
+    test('a failover holds none of the next flow', () => {
+      const { cluster, masters, publish, count, countHeld, replace } = missRequests();
       publish('same', 20, 100);
-      cluster.run(FLOW_PAUSE_MS);
+      cluster.run(STANDBY_DOUBT_MS);
       masters[0].kill();
       publish('same', 10);
       replace(masters[0], masters[1]);
       cluster.run(1_000);
-      expect([count('same'), readDropped(masters[1])]).toEqual([33, 0]);
+      expect([count('same'), countHeld('same')]).toEqual([33, 0]);
+    });
+
+    test('the successor holds none that arrive later than NATS may delay them', () => {
+      const { cluster, masters, publish, count, countHeld, replace } = missRequests();
+      replace(masters[0], masters[1]);
+      cluster.run(limits.requestDelayMs + 2_000);
+      publish('same', 3, 50);
+      expect([count('same'), countHeld('same')]).toEqual([6, 0]);
+    });
+
+    test.each([2, 5])('a leader that misses %i more gets them, and holds up to 3', (missed) => {
+      const { cluster, masters, publish, count, countHeld } = missRequests();
+      masters[0].transport.setConnected(false);
+      publish('same', missed);
+      cluster.run(100);
+      masters[0].transport.setConnected(true);
+      cluster.run(FLOW_PAUSE_MS);
+      const held = Math.min(3, missed);
+      expect([count('same'), countHeld('same')]).toEqual([3 + missed - held, held]);
+    });
+
+    test('a leader gets what a route has lost in that flow, and holds it', () => {
+      const { cluster, publish, count, countHeld, setRoute } = missRequests();
+      publish('same', 10, 1_000);
+      setRoute('m1', 'lose');
+      publish('same', 3, 50);
+      setRoute('m1', 'deliver');
+      publish('same', 10, 1_000);
+      cluster.run(FLOW_PAUSE_MS);
+      expect([count('same'), countHeld('same')]).toEqual([23, 3]);
+    });
+
+    test('a late copy in that flow is not held while the leader lives', () => {
+      const { cluster, publish, count, countHeld, setRoute } = missRequests();
+      publish('same', 10, 1_000);
+      setRoute('m2', { delayMs: 100 });
+      publish('same', 1, 1_000);
+      setRoute('m2', 'deliver');
+      publish('same', 10, 1_000);
+      cluster.run(FLOW_PAUSE_MS);
+      expect([count('same'), countHeld('same')]).toEqual([24, 0]);
     });
 
     test.each([0, 1] as const)('none is repeated if all are late at master %i', (slow) => {
@@ -67,60 +116,92 @@ describe.each(['start', 'reconnection'])(
   },
 );
 
-test.each(['its announcement', 'the tree'])(
-  'an old receipt that a standby reads late from %s cancels no new request',
-  (source) => {
-    const { cluster, masters, publish, count, replace } = start();
-    const { clock } = cluster.world;
-    const resumeAtMs = clock.monotonicMs() + FLOW_PAUSE_MS;
-    // The standby misses the request. The announcements wait, as in the socket of a paused process.
-    let isLost = source === 'the tree';
-    cluster.world.intercept = ({ subject, to }) => {
-      if (to !== 'm2') return 'deliver';
-      if (subject === 'mz.task.submit') return 'lose';
-      if (subject !== 'mz.submissions.all') return 'deliver';
-      return isLost ? 'lose' : { delayMs: resumeAtMs - clock.monotonicMs() };
-    };
-    publish('same', 1, 500);
-    isLost = false;
-    cluster.run(FLOW_PAUSE_MS - 600);
-    cluster.world.intercept = () => 'deliver';
-    cluster.run(200);
-    // The standby retains them for longer than it would if a leader lived.
-    masters[0].kill();
-    publish('same', 4, 2_000);
-    replace(masters[0], masters[1]);
-    expect([count('same'), readDropped(masters[1])]).toEqual([5, 0]);
-  },
-);
+describe('beside a master of release 1.4', () => {
+  /** That release knows neither field, and ignores what it does not know. */
+  function removeNewFields({ masters }: ReturnType<typeof start>) {
+    for (const { transport } of masters) {
+      const publish = transport.publish.bind(transport);
+      transport.publish = (subject, payload, ...rest) => {
+        if (subject !== 'mz.submissions.all') return publish(subject, payload, ...rest);
+        const { doubt: _doubt, late: _late, ...known } = unpack(payload) as Record<string, unknown>;
+        publish(subject, pack(known), ...rest);
+      };
+    }
+  }
 
-test('the receipt of a forwarded request cancels no new one at a successor that lacks it', () => {
-  const { cluster, masters, publish, count, replace } = start(3);
-  cluster.world.intercept = ({ subject, to }) =>
-    subject === 'mz.task.submit' && to !== 'm3' ? 'lose' : 'deliver';
-  publish('same', 2, 10);
-  cluster.run(limits.requestDelayMs + 1_500);
-  expect(count('same')).toBe(2);
-  cluster.world.intercept = () => 'deliver';
-  replace(masters[0], masters[1]);
-  publish('same', 3, 10);
-  expect(count('same')).toBe(5);
+  test('a forwarded late copy does not run, and what the leader has missed does', () => {
+    const started = startWithRoutes();
+    const { publish, count, countHeld, setRoute } = started;
+    removeNewFields(started);
+    setRoute('m2', { delayMs: 100 });
+    publish('late', 1, 200);
+    setRoute('m1', 'lose');
+    publish('missed', 2, FLOW_PAUSE_MS);
+    expect([count('late'), countHeld('late'), count('missed')]).toEqual([1, 0, 2]);
+  });
 });
 
-test('an old receipt keeps a standby from forwarding only one equal request, and that is reported', () => {
-  const { cluster, masters, publish, count, replace, setRoute } = startWithRoutes();
-  masters[1].kill();
-  cluster.expireSessions(masters[1]);
-  publish('same', 1, FLOW_PAUSE_MS);
-  const late = cluster.master('late');
-  cluster.run(500);
-  publish('other', 1, 10);
-  setRoute('m1', 'lose');
-  publish('same', 4, 10);
+test('the receipts that a standby reads after a reconnection cancel no request that it has heard since', () => {
+  const { masters, publish, count, countHeld, replace } = start();
+  masters[1].transport.setConnected(false);
+  publish('same', 3, 20);
+  masters[0].kill();
+  masters[1].transport.setConnected(true);
+  publish('same', 5);
+  replace(masters[0], masters[1]);
+  expect([count('same'), countHeld('same')]).toEqual([5, 3]);
+});
+
+test('a successor that is deposed before it has committed a held task stays in doubt', () => {
+  const { cluster, masters, publish, count, countHeld, replace, setRoute } = startWithRoutes();
+  setRoute('m2', { delayMs: 100 });
+  publish('single', 1, 200);
+  cluster.coord.refuse = (name) => (name === 'multi' && isServing() ? 'NO_NODE' : undefined);
+  const isServing = () => masters[1].actor.state() === 'elected.leading.serving';
+  masters[0].kill();
+  cluster.expireSessions(masters[0]);
+  cluster.world.runUntil(isServing);
+  cluster.world.runUntil(() => !isServing());
+  expect(countHeld('single')).toBe(0);
+  cluster.coord.refuse = () => undefined;
+  replace(masters[0], masters[1]);
+  expect([count('single'), countHeld('single')]).toEqual([1, 1]);
+});
+
+test('a request that NATS delays by far more than it may is held, and does not run twice', () => {
+  const { publish, count, countHeld, setRoute } = startWithRoutes();
+  setRoute('m2', { delayMs: 20_000 });
+  publish('single', 1, 20_000 + FLOW_PAUSE_MS);
+  expect([count('single'), countHeld('single')]).toEqual([1, 1]);
+});
+
+test('an array that may be a repeat stays held after a further failover', () => {
+  const { cluster, masters, sender, replace, setRoute } = startWithRoutes(3);
+  setRoute('m2', { delayMs: 100 });
+  sender.publish('mz.task.submit', task('array', { array: { indices: '1-3' } }));
+  cluster.run(200);
+  replace(masters[0], masters[1]);
+  cluster.run(100);
+  replace(masters[1], masters[2]);
+  expect(cluster.ask('task.bulk', { do: 'release', cause: 'repeat' }).count).toBe(1);
+});
+
+test('a late copy is discarded while the leader lives, and a failover then holds nothing', () => {
+  const { cluster, masters, publish, count, countHeld, replace, setRoute } = startWithRoutes();
   cluster.run(FLOW_PAUSE_MS);
-  replace(masters[0], late);
-  cluster.run(1_000);
-  expect([count('same'), readDropped(late)]).toEqual([4, 1]);
+  setRoute('m2', { delayMs: LONGEST_DELAY_MS });
+  publish('single', 1, FLOW_PAUSE_MS);
+  replace(masters[0], masters[1]);
+  expect([count('single'), countHeld('single')]).toEqual([1, 0]);
+});
+
+test('the refusal of a late copy says that it may be a repeat', () => {
+  const { cluster, masters, sender, listErrors, replace, setRoute } = startWithRoutes();
+  setRoute('m2', { delayMs: 100 });
+  sender.publish('mz.task.submit', task('bad', { comand: 1 }));
+  cluster.run(200);
+  replace(masters[0], masters[1]);
+  expect(listErrors().map(({ message }) => /may repeat/.test(message!))).toEqual([false, true]);
 });
 
 describe('a request that arrives after its receipt is not repeated', () => {
@@ -178,8 +259,8 @@ describe('a request that arrives after its receipt is not repeated', () => {
     { frozenMs: 7_000, lagMs: 4_000, gapsMs: [] },
     { frozenMs: 7_000, lagMs: 20, gapsMs: [8_000] },
     { frozenMs: 9_000, lagMs: 20, gapsMs: [7_000] },
-  ])('if a frozen host hears it after the settled receipt: %j', ({ frozenMs, lagMs, gapsMs }) => {
-    const { cluster, masters, publish, count, replace } = start();
+  ])('if a frozen host hears it after the receipt: %j', ({ frozenMs, lagMs, gapsMs }) => {
+    const { cluster, masters, publish, count, countHeld, replace } = start();
     const { clock } = cluster.world;
     const thawAtMs = clock.monotonicMs() + frozenMs;
     cluster.world.intercept = ({ subject, to }) => {
@@ -190,7 +271,7 @@ describe('a request that arrives after its receipt is not repeated', () => {
     };
     for (const gapMs of [...gapsMs, 25_000]) publish('same', 1, gapMs);
     replace(masters[0], masters[1]);
-    expect(count('same')).toBe(gapsMs.length + 1);
+    expect([count('same'), countHeld('same')]).toEqual([gapsMs.length + 1, 0]);
   });
 
   test('if it follows an equal one that was forwarded', () => {
@@ -237,15 +318,15 @@ test.each([2, 3])('with %i masters, a leader gets what it has missed, once', (ma
   expect([count('same'), count('asked')]).toEqual([30, 1]);
 });
 
-test('just after a restart of all masters, a request that equals the last one is dropped and reported', () => {
-  const { cluster, masters, publish, count } = start();
+test('just after a restart of all masters, a request that equals the last one is held', () => {
+  const { cluster, masters, publish, count, countHeld } = start();
   publish('same', 1, FLOW_PAUSE_MS);
   for (const master of masters) master.kill();
   for (const master of masters) cluster.expireSessions(master);
   const restarted = cluster.master('restarted');
   cluster.lead(restarted);
   publish('same', 2, FLOW_PAUSE_MS);
-  expect([count('same'), readDropped(restarted)]).toEqual([2, 1]);
+  expect([count('same'), countHeld('same')]).toEqual([2, 1]);
 });
 
 test('a successor gets what only the other standby has heard', () => {
@@ -289,14 +370,14 @@ describe.each([
   });
 
   test('if receipts are gone', () => {
-    const { cluster, masters, sender, publish, count, listPages, replace } = start();
+    const { cluster, masters, sender, publish, count, countHeld, listPages, replace } = start();
     publish('before', 1, 50);
     masters[0].kill();
     cluster.coord.write('set', { path: listPages().at(-1)!, data: '{' });
     sender.publish('mz.task.submit', payload, { messageId });
     publish('plain', 1, 50);
     replace(masters[0], masters[1]);
-    expect([count('key'), count('plain'), readDropped(masters[1])]).toEqual([1, 0, 1]);
+    expect([count('key'), count('plain'), countHeld('plain')]).toEqual([1, 0, 1]);
   });
 });
 

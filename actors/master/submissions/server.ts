@@ -9,6 +9,7 @@
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { holdCauseTexts } from '#protocol/tasks/hold-causes.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
@@ -25,8 +26,7 @@ import {
   type StoredReceipts,
   type UnwrittenReceipt,
 } from './receipts.ts';
-import type { Answered, Retained } from './retained-requests.ts';
-import { TICK_MS } from './unmatched-receipts.ts';
+import { type Answered, hasKey, type Retained } from './retained-requests.ts';
 
 export interface SubmissionServerDeps {
   readonly kernel: Kernel;
@@ -51,6 +51,8 @@ export class SubmissionServer implements SubmissionSink {
   private readonly deps: SubmissionServerDeps;
   /** Passed to the dispatcher, and not committed yet. */
   private readonly started = new Set<Retained>();
+  /** The started requests that have used up an unmatched receipt. */
+  private readonly inDoubt = new Set<Retained>();
   private handled: Handled[] = [];
   /** Requests that were committed, but whose answers may not have reached NATS. */
   private unanswered: readonly Answered[] | undefined;
@@ -61,9 +63,6 @@ export class SubmissionServer implements SubmissionSink {
   /** The digests of the latest committed receipts, of which the first has the index `recentFrom`. */
   private readonly recent: string[] = [];
   private recentFrom = 0;
-  /** The receipts before this index are older than `limits.requestDelayMs`. */
-  private settledUpTo = 0;
-  private isSettlingScheduled = false;
   private candidates: { stop(): void } | undefined;
   private hasStandby = false;
   private hasTakenOver = false;
@@ -81,7 +80,6 @@ export class SubmissionServer implements SubmissionSink {
     this.hasTakenOver = true;
     for (const request of this.deps.listener.requests.all) this.waiting.add(request);
     this.recentFrom = stored?.next ?? 0;
-    this.scheduleSettling();
     if (stored !== undefined) this.writer = new ReceiptWriter(clock, stored);
     else
       this.candidates = client.follow('children', treePaths.masters, (answer) => {
@@ -137,9 +135,10 @@ export class SubmissionServer implements SubmissionSink {
     ]);
   }
 
-  /** Without receipts, no successor answers the remaining requests. */
+  /** Without receipts, no successor may come to answer the remaining requests. */
   end(): void {
     const { masterClock, listener, dispatcher } = this.deps;
+    for (const { digest } of this.inDoubt) listener.unmatched.add(digest);
     if (!listener.hasReceipts) {
       const fail = (requests: Iterable<Retained>) => {
         for (const request of requests)
@@ -177,10 +176,15 @@ export class SubmissionServer implements SubmissionSink {
   }
 
   private start(request: Retained): void {
+    const { listener, dispatcher } = this.deps;
     this.started.add(request);
-    if (request.isTruncated)
-      this.record(request, { error: describeOverflow('this request was dropped') });
-    else this.deps.dispatcher.submit(request, (outcome) => this.record(request, outcome));
+    if (listener.unmatched.take(request.digest)) this.inDoubt.add(request);
+    // A key prevents a second task by itself.
+    const holdCause = this.inDoubt.has(request) && !hasKey(request) ? 'repeat' : undefined;
+    const record = (outcome: SubmitOutcome) =>
+      this.record(request, holdCause === undefined ? outcome : markRefusalAsRepeat(outcome));
+    if (request.isTruncated) record({ error: describeOverflow('this request was dropped') });
+    else dispatcher.submit(request, record, holdCause);
   }
 
   private record(request: Retained, outcome: SubmitOutcome): void {
@@ -234,44 +238,31 @@ export class SubmissionServer implements SubmissionSink {
       }
     }
     this.unanswered = undefined;
-    listener.announce([], this.settledUpTo);
+    listener.announce([]);
   }
 
   private onCommitted(written: readonly Handled[]): void {
     for (const { request } of written) this.recent.push(request.digest);
     if (this.recent.length > 2 * RECENT_RECEIPTS)
       this.recentFrom += this.recent.splice(0, this.recent.length - RECENT_RECEIPTS).length;
-    this.deps.listener.announce(written, this.settledUpTo);
+    this.deps.listener.announce(written);
     this.release(written);
-    this.scheduleSettling();
-  }
-
-  /**
-   * Announces when the committed receipts have become older than NATS may delay a request. A master
-   * that reads them after a pause would otherwise take them for new ones, and let them cancel equal
-   * requests. The commits of one tick share an announcement.
-   */
-  private scheduleSettling(): void {
-    if (this.isSettlingScheduled) return;
-    const { clock } = this.deps.kernel;
-    this.isSettlingScheduled = true;
-    clock.after(TICK_MS, () => {
-      const upTo = this.recentFrom + this.recent.length;
-      this.isSettlingScheduled = false;
-      clock.after(limits.requestDelayMs, () => {
-        this.settledUpTo = upTo;
-        // This causes an announcement.
-        this.answerAgain([]);
-      });
-    });
   }
 
   private release(handled: readonly Handled[]): void {
     for (const { request } of handled) {
       this.started.delete(request);
+      this.inDoubt.delete(request);
       this.deps.listener.requests.remove(request);
     }
   }
+}
+
+/** The sender may get two refusals for one request. */
+function markRefusalAsRepeat(outcome: SubmitOutcome): SubmitOutcome {
+  if (!('error' in outcome)) return outcome;
+  const message = `${outcome.error.message} (this request ${holdCauseTexts.repeat})`;
+  return { error: { ...outcome.error, message } };
 }
 
 function describeOverflow(what: string): ErrorBody {

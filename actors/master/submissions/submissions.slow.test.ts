@@ -192,6 +192,18 @@ test('with one master, no receipt is written', () => {
   expect(cluster.refusal('task.submit', task('none')).code).toBe('no responders');
 });
 
+test('a single master that loses its session holds the requests that it had not committed', () => {
+  const { cluster, masters, publish, count, countHeld } = start(1);
+  cluster.world.intercept = ({ to }) => (to.startsWith('coord') ? 'lose' : 'deliver');
+  publish('same', 3, 10);
+  cluster.expireSessions(masters[0]);
+  cluster.world.intercept = () => 'deliver';
+  cluster.world.runUntil(() => masters[0].actor.state() !== 'elected.leading.serving');
+  cluster.lead(masters[0]);
+  cluster.run(500);
+  expect([count('same'), countHeld('same')]).toEqual([0, 3]);
+});
+
 describe('bounds', () => {
   test('a request beyond the size limit gets an error', () => {
     const { cluster, masters, sender, count, listErrors, replace } = start();

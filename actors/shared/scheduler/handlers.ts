@@ -1,6 +1,7 @@
 /** The handler types for the master's NATS endpoints, which protocol/nats/endpoints.ts declares. */
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { EndpointName, MasterReply, MasterRequest } from '#protocol/nats/endpoints.ts';
+import type { HoldCause } from '#protocol/tasks/hold-causes.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { Caller } from '../auth/caller.ts';
 
@@ -13,6 +14,8 @@ export interface Respond<Reply = unknown> {
 export interface RequestContext<Reply> {
   readonly caller: Caller;
   readonly trace?: TraceContext | undefined;
+  /** For `task.submit`: the task must start held. */
+  readonly holdCause?: HoldCause | undefined;
   readonly respond: Respond<Reply>;
   readonly refuse: (error: MesozooError) => void;
 }

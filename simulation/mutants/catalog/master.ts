@@ -171,12 +171,34 @@ export const masterMutants: readonly Mutant[] = [
   },
   {
     name: 'unmatched-receipts-ignored',
-    description: 'A master retains a request whose receipt arrived first.',
+    description: 'A new leader runs a request whose receipt arrived first.',
+    edits: [
+      {
+        file: 'actors/master/submissions/server.ts',
+        find: 'this.inDoubt.add(request);',
+        replace: ';',
+      },
+    ],
+  },
+  {
+    name: 'doubtful-requests-dropped',
+    description: 'A master discards a request that equals an unmatched receipt.',
     edits: [
       {
         file: 'actors/master/submissions/listener.ts',
-        find: 'this.unmatched.has(digest)',
-        replace: 'false',
+        find: 'this.retain(delivery, digest);',
+        replace: 'if (!this.unmatched.take(digest)) this.retain(delivery, digest);',
+      },
+    ],
+  },
+  {
+    name: 'doubtful-requests-forwarded',
+    description: 'A standby forwards a late copy as a request that the leader has missed.',
+    edits: [
+      {
+        file: 'actors/master/submissions/forwarding.ts',
+        find: 'copies.slice(unmatched.count(digest))',
+        replace: 'copies',
       },
     ],
   },
@@ -187,7 +209,8 @@ export const masterMutants: readonly Mutant[] = [
       {
         file: 'actors/master/submissions/listener.ts',
         find: "this.lifecycle.send({ type: 'ELECTED' });",
-        replace: "this.requests.clear(); this.lifecycle.send({ type: 'ELECTED' });",
+        replace:
+          "for (const one of this.requests.all) this.requests.remove(one); this.lifecycle.send({ type: 'ELECTED' });",
       },
     ],
   },
@@ -201,7 +224,7 @@ export const masterMutants: readonly Mutant[] = [
         file: 'actors/master/submissions/listener.ts',
         find: 'this.follower.applyStored(first, latest);',
         replace:
-          'this.follower.applyStored(first, latest); if (this.isStarting) for (const [digest] of latest) if (this.unmatched.has(digest)) this.unmatched.take(digest);',
+          'this.follower.applyStored(first, latest); if (this.isStarting) for (const [digest] of latest) this.unmatched.take(digest);',
       },
     ],
   },

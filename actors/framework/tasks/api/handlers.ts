@@ -145,7 +145,7 @@ export function createTaskHandlers(
   });
   return {
     'task.submit': {
-      handle: (body, { caller, trace, respond, refuse }) => {
+      handle: (body, { caller, trace, holdCause, respond, refuse }) => {
         const owner = caller.name;
         const request = body as TaskRequest;
         const { idempotencyKey: key } = request;
@@ -172,7 +172,8 @@ export function createTaskHandlers(
             leases.refresh(
               [sealed],
               () => {
-                const reply = submit('submit', { ...sealed, owner, trace, ...directory }, caller);
+                const submission = { ...sealed, owner, trace, holdCause, ...directory };
+                const reply = submit('submit', submission, caller);
                 respond(warning === undefined ? reply : { ...reply, warning });
               },
               refuse,

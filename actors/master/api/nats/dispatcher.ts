@@ -11,6 +11,7 @@ import type { Clock, Delivery, Logger, Subscription, Transport } from '#actors/p
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { OwnerCounts, SharedLimit, toHolder } from '#actors/shared/auth/shared-limit.ts';
 import { publishReply } from '#actors/shared/replies.ts';
+import type { RequestContext } from '#actors/shared/scheduler/handlers.ts';
 import {
   type DeferredHandler,
   type EndpointHandlers,
@@ -33,6 +34,7 @@ import {
   queues,
   type ServiceName,
 } from '#protocol/nats/subjects.ts';
+import type { HoldCause } from '#protocol/tasks/hold-causes.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { AuditLog } from '../../auth/audit-log.ts';
 import type { UserStore } from '../../auth/user-store.ts';
@@ -174,11 +176,12 @@ export class NatsDispatcher {
   }
 
   /** Handles a task request in its turn among the others. Calls `record` once, now or later. */
-  submit(request: Delivery, record: RecordOutcome): void {
+  submit(request: Delivery, record: RecordOutcome, holdCause?: HoldCause): void {
     const refuse = () => record({ error: new MesozooError('TOO_MANY_REQUESTS').toBody() });
     this.held.add({
       bytes: request.payload.length,
-      serve: () => this.serve(this.submitRoute, this.parseOwner(request), request, record),
+      serve: () =>
+        this.serve(this.submitRoute, this.parseOwner(request), request, record, holdCause),
       fail: undefined,
       refuse: request.reply === undefined ? undefined : refuse,
     });
@@ -255,6 +258,7 @@ export class NatsDispatcher {
     owner: string,
     delivery: Delivery,
     record?: RecordOutcome,
+    holdCause?: HoldCause,
   ): void {
     const { reply } = delivery;
     if (reply !== undefined && !isReplySubject(reply, this.deps.transport.replyPrefixes)) {
@@ -299,12 +303,19 @@ export class NatsDispatcher {
       return;
     }
     const waiter = reply === undefined || record !== undefined ? undefined : { reply, format };
-    this.handle(route, { caller, trace: delivery.trace }, input, request, waiter, record);
+    this.handle(
+      route,
+      { caller, trace: delivery.trace, holdCause },
+      input,
+      request,
+      waiter,
+      record,
+    );
   }
 
   private handle(
     route: Route,
-    { caller, trace }: { readonly caller: Caller; readonly trace: Delivery['trace'] },
+    { caller, trace, holdCause }: Pick<RequestContext<object>, 'caller' | 'trace' | 'holdCause'>,
     input: Record<string, unknown>,
     request: unknown,
     waiter: Waiter | undefined,
@@ -339,7 +350,7 @@ export class NatsDispatcher {
     try {
       authorize(route, request, caller);
       caller = route.identifyCaller?.(request) ?? caller;
-      route.handle(request, { caller, trace, respond, refuse });
+      route.handle(request, { caller, trace, holdCause, respond, refuse });
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       refuse(error);

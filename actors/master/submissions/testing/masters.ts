@@ -20,6 +20,10 @@ export function start(masterCount = 2) {
   }) as [RunningMaster, RunningMaster, RunningMaster];
   const sender = cluster.world.ports('sender').transport;
   const paths = () => [...cluster.coord.nodes.keys()];
+  const listTasks = (name: string) =>
+    paths().filter((path) => new RegExp(`^/mesozoo/tasks/../${name}-[^/]+$`).test(path));
+  const isHeld = (path: string) =>
+    Buffer.from(cluster.coord.nodes.get(`${path}/state`)?.data ?? []).includes('"repeat"');
   return {
     cluster,
     masters,
@@ -31,8 +35,9 @@ export function start(masterCount = 2) {
         if (everyMs > 0) cluster.run(everyMs);
       }
     },
-    count: (name: string) =>
-      paths().filter((path) => new RegExp(`^/mesozoo/tasks/../${name}-[^/]+$`).test(path)).length,
+    /** Counts the tasks that may run. */
+    count: (name: string) => listTasks(name).filter((path) => !isHeld(path)).length,
+    countHeld: (name: string) => listTasks(name).filter(isHeld).length,
     listPages: () => paths().filter((path) => path.startsWith(`${treePaths.receipts}/`)),
     listErrors: () => cluster.events.filter(({ state }) => state === 'TASK_ERROR'),
     replace(leader: RunningMaster, next: RunningMaster) {
