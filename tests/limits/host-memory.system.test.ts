@@ -35,10 +35,8 @@ it('a runaway is killed before a task within its allocation, and a default memor
     state: 'TASK_RUNNING',
     attempts: 1,
   });
-  for (const taskId of [modest, runaway]) {
-    await call('task.kill', { taskId, graceSeconds: 0 });
-    await poll(taskId).toMatchObject({ endedAtMs: expect.any(Number) });
-  }
+  await call('task.kill', { taskId: modest, graceSeconds: 0 });
+  await poll(modest).toMatchObject({ endedAtMs: expect.any(Number) });
 
   const failed = (text: string) => ({
     state: 'TASK_FAILED',

@@ -12,9 +12,10 @@ import { join } from 'node:path';
 import type { Colleague } from '../accounts.ts';
 import { quote, run } from '../shell.ts';
 import type { DrillCluster } from './cluster.ts';
+import { Ledger, type Written } from './ledger.ts';
 import { type Timeline, waitFor } from './timeline.ts';
 
-export interface Submission {
+export interface Submission extends Written {
   readonly name: string;
   readonly owner: Colleague;
   /** See job.sh. `steps` is held inside its step, and `late-steps` before it. */
@@ -36,17 +37,21 @@ export interface Submission {
   readonly options?: string;
   /** The job fails by its own fault, with this code. */
   readonly exitCode?: number;
-  /** How often the job, or each of its elements, may start. Default: any number of times. */
+  /** How often the job, or each of its elements, may start, even if it is interrupted. */
   readonly startsMax?: number;
 }
 
-type JobRecord = Record<'id' | 'name' | 'state' | 'exitCode', string>;
+/** The label of an array's element is `12_3`. That of any other job is its id. */
+type JobRecord = Record<'id' | 'label' | 'name' | 'state' | 'exitCode', string>;
 const DESCRIBED_JOBS_MAX = 5;
 
 export class Jobs {
   private readonly cluster: DrillCluster;
   private readonly timeline: Timeline;
+  private readonly ledger: Ledger;
   private readonly accepted: Submission[] = [];
+  /** The ids of the failed jobs that their owners have submitted again. */
+  private readonly retried = new Set<string>();
 
   constructor(cluster: DrillCluster, timeline: Timeline) {
     this.cluster = cluster;
@@ -55,21 +60,13 @@ export class Jobs {
     copyFileSync(join(import.meta.dirname, 'convert.py'), this.path('exports/srv/convert.py'));
     chmodSync(this.path('exports/srv/convert.py'), 0o755);
     for (const name of ['locks', 'held']) mkdirSync(this.path(name));
-    writeFileSync(this.path('jobs.log'), '');
-    for (const name of ['job.sh', 'locks', 'jobs.log']) chmodSync(this.path(name), 0o777);
+    this.ledger = new Ledger(this.path('jobs.log'));
+    for (const name of ['job.sh', 'locks']) chmodSync(this.path(name), 0o777);
   }
 
   /** Tries once, as a workflow does. Resolves with whether the job was accepted. */
   async submit(job: Submission): Promise<boolean> {
-    const options = [
-      `-J ${job.name}`,
-      job.elements && `-a 1-${job.elements}`,
-      job.hosts && `-N ${job.hosts.length} -w ${job.hosts}`,
-      job.kind === 'gpu' && '--gres=gpu:1',
-      job.options,
-    ];
-    const script = `/mnt/job.sh ${job.kind} ${job.seconds} ${job.exitCode ?? ''}`.trim();
-    const command = `sbatch ${options.filter(Boolean).join(' ')} ${script}`;
+    const command = buildCommand(job);
     const { code, all, host } = await this.cluster.run(command, job.owner);
     const text = `${job.owner} on ${host}: ${command}: ${all.trim()}`;
     if (code === 0) {
@@ -106,7 +103,7 @@ export class Jobs {
 
   /** Returns what job.sh has recorded. */
   listEvents({ name }: Submission, event: string) {
-    return this.readLog().filter((each) => each.event === event && each.name === name);
+    return this.ledger.read().filter((each) => each.event === event && each.name === name);
   }
 
   countStarts(job: Submission, part = 'batch'): number {
@@ -135,21 +132,29 @@ export class Jobs {
     });
   }
 
-  async check(): Promise<void> {
-    const table = await this.cluster.runOk(
-      'sacct -aXnP -S now-1days -o JobIDRaw,JobName,State,ExitCode',
+  /** Lists the jobs and elements that have ended without completing, and were not retried. */
+  async listFailed(jobs: readonly Submission[]): Promise<JobRecord[]> {
+    return (await this.listRecords()).filter(
+      ({ id, name, state }) =>
+        state === 'FAILED' && !this.retried.has(id) && jobs.some((job) => job.name === name),
     );
-    const records = table.split('\n').map((line) => {
-      const [id, name, state, exitCode] = line.split('|');
-      return { id, name, state, exitCode } as JobRecord;
-    });
+  }
+
+  /** Call when the owner has run `mesozoo retry` for these. Their successors must then complete. */
+  noteRetried(records: readonly JobRecord[]): void {
+    for (const { id } of records) this.retried.add(id);
+  }
+
+  async check(): Promise<void> {
+    const records = await this.listRecords();
     let describedJobs = 0;
     for (const { name, job, countMin, countMax } of this.listExpected()) {
       const found = records.filter((record) => record.name === name);
-      if (found.length < countMin || found.length > countMax)
-        this.timeline.fail(`sacct lists ${found.length} jobs named ${name}, and not ${countMin}`);
+      const count = found.filter(({ id }) => !this.retried.has(id)).length;
+      if (count < countMin || count > countMax)
+        this.timeline.fail(`sacct lists ${count} jobs named ${name}, and not ${countMin}`);
       for (const record of found) {
-        const problem = this.findProblem(record, job);
+        const problem = (await this.findRepeat(record, job)) ?? this.findWrongResult(record, job);
         if (problem === undefined) continue;
         this.timeline.fail(`job ${record.id} (${name}) ${problem}`);
         describedJobs += 1;
@@ -157,13 +162,21 @@ export class Jobs {
       }
     }
     const completed = records.filter(({ state }) => state === 'COMPLETED');
-    const starts = this.readLog().filter(
-      ({ event, part }) => event === 'start' && part === 'batch',
-    );
+    const starts = this.ledger.listStarts();
     const failed = records.filter(({ state }) => state === 'FAILED');
     this.timeline.note(
       `${completed.length} jobs have completed and ${failed.length} have failed, after ${starts.length} starts`,
     );
+  }
+
+  private async listRecords(): Promise<JobRecord[]> {
+    const table = await this.cluster.runOk(
+      'sacct -aXnP -S now-1days -o JobIDRaw,JobID,JobName,State,ExitCode',
+    );
+    return table.split('\n').map((line) => {
+      const [id, label, name, state, exitCode] = line.split('|');
+      return { id, label, name, state, exitCode } as JobRecord;
+    });
   }
 
   private *listExpected() {
@@ -176,15 +189,18 @@ export class Jobs {
     }
   }
 
-  private findProblem(record: JobRecord, job: Submission): string | undefined {
+  private async findRepeat({ id, label }: JobRecord, job: Submission): Promise<string | undefined> {
+    const starts = this.ledger.listStarts().filter((each) => each.id === id).length;
+    if (starts > (job.startsMax ?? starts)) return `has started ${starts} times`;
+    const readRequeues = async () =>
+      JSON.parse(await this.cluster.runOk(`mesozoo explain --json ${label}`)).requeues;
+    return this.ledger.findRepeat(id, job, readRequeues);
+  }
+
+  private findWrongResult(record: JobRecord, job: Submission): string | undefined {
     const { id, name, state, exitCode } = record;
-    const { owner, startsMax = Number.POSITIVE_INFINITY } = job;
-    const events = this.readLog().filter((each) => each.id === id);
-    // A cleaner is meant to start again while it runs on a host that is cut off.
-    if (job.kind !== 'cleaner' && events.some(({ event }) => event === 'overlap'))
-      return 'has run twice at once';
-    const starts = events.filter(({ event }) => event === 'start').length;
-    if (starts > startsMax) return `has started ${starts} times`;
+    const { owner } = job;
+    if (this.retried.has(id)) return undefined;
     if (job.exitCode !== undefined) {
       const isOwnFailure = state === 'FAILED' && exitCode === `${job.exitCode}:0`;
       return isOwnFailure
@@ -197,25 +213,36 @@ export class Jobs {
     return hasResult ? undefined : `has no result in the home of ${owner}`;
   }
 
-  private async describe({ id }: JobRecord, owner: Colleague): Promise<void> {
+  private async describe({ id, label }: JobRecord, owner: Colleague): Promise<void> {
     const { all } = await this.cluster.run(
-      `sacct -DP -j ${id} -o JobID,State,ExitCode,NodeList,Start,End; mesozoo explain ${id}
-      tail "$(scontrol show job ${id} | sed -n 's/^ *StdOut=//p')"; awk '$3 == ${id}' /mnt/jobs.log`,
+      `sacct -DP -j ${id} -o JobID,State,ExitCode,NodeList,Start,End; mesozoo explain ${label}
+      tail "$(scontrol show job ${id} | sed -n 's/^ *StdOut=//p')"; awk '$3 == "${id}"' /mnt/jobs.log`,
       owner,
     );
     this.timeline.note(`the record of job ${id}:\n${all}`);
   }
 
-  private readLog() {
-    return readFileSync(this.path('jobs.log'), 'utf8')
-      .split('\n')
-      .map((line) => {
-        const [, event, id, name, part, host] = line.split(' ');
-        return { event, id, name, part, host };
-      });
-  }
-
   private path(...names: string[]): string {
     return join(this.cluster.lab.outside, ...names);
   }
+}
+
+/** sbatch has no retries. A job with some is a task, which gets the variables that job.sh needs. */
+function buildCommand(job: Submission): string {
+  const { name, elements, attempts, hosts } = job;
+  const script = `/mnt/job.sh ${job.kind} ${job.seconds} ${job.exitCode ?? ''}`.trim();
+  if (attempts !== undefined) {
+    const id = `$MESOZOO_TASK_NUMBER${elements ? '"_$MESOZOO_INDEX"' : ''}`;
+    const command = quote(`SLURM_JOB_ID=${id} SLURM_JOB_NAME=${name} exec ${script}`);
+    const array = elements ? ` --array 1-${elements}` : '';
+    return `mesozoo submit -d -n ${name} --retry ${attempts}${array} -- ${command}`;
+  }
+  const options = [
+    `-J ${name}`,
+    elements && `-a 1-${elements}`,
+    hosts && `-N ${hosts.length} -w ${hosts}`,
+    job.kind === 'gpu' && '--gres=gpu:1',
+    job.options,
+  ];
+  return `sbatch ${options.filter(Boolean).join(' ')} ${script}`;
 }

@@ -46,6 +46,8 @@ export interface OwnFaultsRound {
 export interface BreakageRound {
   readonly kind: BreakageKind;
   readonly host: string;
+  /** One for each host, before the breakage. They end the owner's failures of earlier rounds. */
+  readonly soundJobs: readonly Submission[];
   /** The jobs of one owner, each of which would fail on the host. */
   readonly queue: readonly Submission[];
   /** Runs on the host after its repair. Without it, an operator clears the problem. */
@@ -112,7 +114,7 @@ function planCut(
   kind: CutRound['kind'],
   host: string,
 ): CutRound {
-  const givenUp = { hosts: [host], options: `-p ${SHORT_WAIT_PARTITION}` };
+  const givenUp = { hosts: [host], options: `-p ${SHORT_WAIT_PARTITION}`, hasWrittenWait: true };
   return {
     kind,
     host,
@@ -127,7 +129,7 @@ function planCut(
 
 function planOwnFaults(random: SeededRandom, draw: DrawJob, host: string): OwnFaultsRound {
   const drawFailing = (name: string, fields: Partial<Submission>) =>
-    draw(name, { kind: 'fail', exitCode: random.integer(2, 125), startsMax: 2, ...fields });
+    draw(name, { kind: 'fail', exitCode: random.integer(2, 125), startsMax: 1, ...fields });
   return {
     kind: 'own-faults',
     host,
@@ -146,10 +148,12 @@ function planBreakage(
   const fields = { kind: 'convert', owner: random.pick(COLLEAGUES), seconds: 0.2 } as const;
   // Fifteen jobs do not fit on the sound hosts, so some of them meet the broken one.
   const separateJobs = random.pick([2, 15]);
-  const queued = { ...fields, startsMax: 2 };
+  const attempts = random.chance(0.5) ? 2 : undefined;
+  const queued = { ...fields, attempts, startsMax: attempts ?? 1 };
   return {
     kind,
     host,
+    soundJobs: HOSTS.map((each) => draw(`sound-${each}`, { ...fields, hosts: [each] })),
     queue: [
       ...Array.from({ length: separateJobs }, (_, at) => draw(`sweep${at + 1}`, queued)),
       draw('sweep', { ...queued, elements: QUEUE_JOBS - separateJobs }),

@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Account } from '../accounts.ts';
 import { requireSuccess } from '../shell.ts';
 import { breakages } from './breakages.ts';
-import type { DrillCluster } from './cluster.ts';
+import { CPUS_PER_HOST, type DrillCluster } from './cluster.ts';
 import type { Jobs, Submission } from './jobs.ts';
 import {
   type BreakageRound,
@@ -23,7 +23,9 @@ const SHORT_WAIT_SECONDS = 2;
 /** A master removes a silent agent after 30 s, and has noticed the silence after 10 s. */
 const UNTIL_REMOVAL_MS = 22_000;
 const BLAME =
-  /^host (\S+) .* tasks of (\S+) have failed there .*"(mesozoo explain \S+)".*"(mesozoo agent undrain \S+)"/;
+  /^host (\S+) .* tasks of (\S+) have failed there .*"(mesozoo explain \S+)".*"(mesozoo agent undrain \S+)"(?:.*"(mesozoo retry [\d_ ]+)")?/;
+/** Three failures make a host suspect, and it may have started further jobs by then. */
+const LOST_JOBS_MAX = 3 + CPUS_PER_HOST;
 
 export class SoloRounds {
   private readonly cluster: DrillCluster;
@@ -117,24 +119,50 @@ export class SoloRounds {
     const { cluster } = this;
     const { host, queue, clearingJob } = round;
     const { owner } = queue[0]!;
+    await this.runQueue(round.soundJobs);
     await cluster.avoid(host);
     const repair = await breakages[round.kind](cluster.getHost(host));
     await this.runQueue(queue);
 
     const blames = await this.listBlames();
-    const [message, blamedHost, blamedOwner, explain, undrain] = blames[0] ?? [];
+    const [message, blamedHost, blamedOwner, explain, undrain, retry] = blames[0] ?? [];
     if (blames.length !== 1 || blamedHost !== host || blamedOwner !== owner)
       throw new Error(
         `status does not name ${formatRound(round)} alone: [${blames.map(([text]) => text)}]`,
       );
     this.timeline.note(`${formatRound(round)} is named: ${message}`);
-    if (!(await this.show(explain!, owner)).includes(`it has failed on ${host}`))
-      this.timeline.fail(`"${explain}" does not say that the job has failed on ${host}`);
+    const agent = undrain!.split(' ').at(-1)!;
+    if (!(await this.show(explain!, owner)).includes(agent))
+      this.timeline.fail(`"${explain}" does not name the agent ${agent}`);
+    await this.retryFailed(queue, retry);
 
     await repair();
     cluster.useAgain(host);
     if (clearingJob === undefined) await this.show(undrain!, 'root');
     else await this.runQueue([clearingJob]);
+    await waitFor('status names no host', async () =>
+      (await this.listBlames()).map(([text]) => text),
+    );
+  }
+
+  /** Runs the command from `status`, which must name exactly the jobs that have failed. */
+  private async retryFailed(
+    queue: readonly Submission[],
+    retry: string | undefined,
+  ): Promise<void> {
+    const { jobs, timeline } = this;
+    const { owner, attempts } = queue[0]!;
+    const failed = await jobs.listFailed(queue);
+    const labels = failed.map(({ label }) => label).sort();
+    timeline.note(`the host has cost ${failed.length} jobs with ${attempts ?? 1} attempts each`);
+    if (failed.length > (attempts === undefined ? LOST_JOBS_MAX : 0))
+      timeline.fail(`one bad host has cost the jobs [${labels}]`);
+    if ((retry?.split(' ').slice(2).sort() ?? []).join() !== labels.join())
+      timeline.fail(`status advises "${retry}", but the failed jobs are [${labels}]`);
+    if (retry === undefined) return;
+    await this.show(retry, owner);
+    jobs.noteRetried(failed);
+    await jobs.waitUntilEnded(queue);
   }
 
   /**
@@ -152,8 +180,9 @@ export class SoloRounds {
   }
 
   private async listBlames(): Promise<RegExpExecArray[]> {
-    const { problems } = await this.cluster.readStatus();
-    return problems.map((message) => BLAME.exec(message)).filter((match) => match !== null);
+    const { health } = await this.cluster.readStatus();
+    if (health === undefined) throw new Error('status does not answer');
+    return health.problems.map(({ message }) => BLAME.exec(message)).filter((one) => one !== null);
   }
 
   /** Runs a script, notes what its user sees, and returns its stdout. Throws if it fails. */
