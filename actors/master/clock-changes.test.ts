@@ -50,6 +50,20 @@ test.each([
   expect(showNext()).toBe(next);
 });
 
+test.each([4 * HOUR_MS, 3 * DAY_MS, 400 * DAY_MS])(
+  'a run that a clock %i ms ahead has started early is not repeated at its true time',
+  (aheadMs) => {
+    add('0 2 * * *');
+    setClock(aheadMs);
+    setClock(-aheadMs);
+    master = cluster.failOver(master);
+    setClock(4 * HOUR_MS);
+    expect(show()).toMatchObject({ runs: 1, lastSkipped: { reason: expect.stringContaining('has run already') } });
+    setClock(DAY_MS);
+    expect(show().runs).toBe(2);
+  },
+);
+
 test('a schedule goes on if the clock was set back while no master ran, or it was paused', () => {
   setClock(2 * HOUR_MS);
   add('* * * * *');

@@ -194,4 +194,5 @@ export const storedProgress = record({
   lastSuccess: optional(record({ atMs: time, durationMs: anyNumber })),
   failure: optional(record({ run: anyNumber, task: optional(anyNumber) })),
   overdueAtMs: optional(time),
+  pastDueAtMs: optional(list(time)),
 });

@@ -60,6 +60,8 @@ export interface CronSchedulerDeps extends TreeReaderDeps {
 
 /** Keeps a turn short when many schedules are due at once, for example at midnight. */
 const TASKS_PER_TICK = 50;
+/** A daily run is not repeated even if the clock has been a week ahead for a long time. */
+const PAST_DUE_TIMES_MAX = 8;
 
 const scheduleLimit = new SharedLimit({
   what: 'schedules',
@@ -309,6 +311,8 @@ export class CronScheduler {
     const blocking = this.findBlockingTask(schedule);
     const orService = service ? `, or ${service} had no good version or a moving volume,` : '';
     if (isStopped) skip(`the service ${service} was stopped`);
+    else if (schedule.progress.pastDueAtMs?.includes(dueAtMs))
+      skip('it has run already, before the clock was set back');
     else if (missed === 'skip' && nowMs - dueAtMs > LATE_MS)
       skip(`there was no leading master${orService} at that time`, nowMs - LATE_MS);
     else if (blocking !== undefined)
@@ -350,7 +354,10 @@ export class CronScheduler {
       runs: progress.runs + 1,
       lastRun: { dueAtMs, taskId: first.id, state: first.chart.state, taskIds },
       // A manual run does not replace a scheduled one.
-      ...(dueAtMs === progress.nextAtMs && { nextAtMs: calendar.after(Math.max(dueAtMs, atMs)) }),
+      ...(dueAtMs === progress.nextAtMs && {
+        nextAtMs: calendar.after(Math.max(dueAtMs, atMs)),
+        pastDueAtMs: [...(progress.pastDueAtMs ?? []), dueAtMs].slice(-PAST_DUE_TIMES_MAX),
+      }),
     });
     this.recordEndedTasks(schedule);
     return rejection;

@@ -49,6 +49,8 @@ export type Progress = Pick<
 > & {
   /** The time of the last restore. A run that was due by then may have taken place, and is held. */
   readonly restoredAtMs?: number | undefined;
+  /** The due times of the last runs. One comes again if the clock was ahead when it ran. */
+  readonly pastDueAtMs?: readonly number[] | undefined;
 };
 
 export interface Schedule {

@@ -17,7 +17,7 @@ export function toScheduleView(
   caller: Caller,
 ): ScheduleView {
   const { definition } = schedule;
-  const { restoredAtMs, ...progress } = schedule.progress;
+  const { restoredAtMs, pastDueAtMs, ...progress } = schedule.progress;
   const { name, owner } = parseQualifiedName(schedule.name);
   const { submission, others, ...when } = definition;
   const tasks = listScheduledTasks(definition);
