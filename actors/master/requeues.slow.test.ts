@@ -88,6 +88,7 @@ test.each([false, true])(
     expect(lab.listProblems()).toMatchObject([
       {
         code: 'TASK_HELD',
+        severity: 'warning',
         message: expect.stringMatching(/^task 1 \(poison\)/),
         remedy: expect.stringContaining('mesozoo release 1'),
       },

@@ -4,7 +4,8 @@ import type { HostView } from './host-api.ts';
 import type { Problem } from './problems.ts';
 
 type AgentProblems = Pick<AgentView, 'fault' | 'launchProblems'>;
-type AgentReport = AgentProblems & Pick<AgentView, 'agentId' | 'hostname' | 'state' | 'drain'>;
+type AgentReport = AgentProblems &
+  Pick<AgentView, 'agentId' | 'hostname' | 'state' | 'drain' | 'launchProblemsOwner'>;
 
 export interface HostReports {
   /** May leave out the agents that are reachable and have no fault. */
@@ -43,10 +44,13 @@ export function* listHostProblems({ agents, hosts = [] }: HostReports): Generato
       yield { code: 'AGENT_UNREACHABLE', ...about(host), message, remedy };
     }
     const extent = agent.fault?.scope === 'host' ? 'any' : 'some';
+    // A user can make their own tasks fail, which must not degrade the cluster for everybody.
+    const owner = agent.fault ? undefined : agent.launchProblemsOwner;
+    const fault = { ...about(host), ...(owner && ({ severity: 'warning', owner } as const)) };
     for (const why of listAgentProblems(agent)) {
       const message = `host ${host} cannot start ${extent} tasks: ${why}`;
       const remedy = 'an operator can repair or drain the host';
-      yield { code: 'AGENT_FAULT', ...about(host), message, remedy, sinceMs: agent.fault?.sinceMs };
+      yield { code: 'AGENT_FAULT', ...fault, message, remedy, sinceMs: agent.fault?.sinceMs };
     }
   }
 }

@@ -57,6 +57,8 @@ export interface AgentView {
   readonly fault?: AgentFault;
   /** What keeps some tasks from starting on this host, such as a mount that hangs. For people. */
   readonly launchProblems?: readonly string[];
+  /** Set if their only evidence is that this user's tasks have failed on the host. */
+  readonly launchProblemsOwner?: string;
 }
 export interface FrameworkView {
   readonly owner: string;

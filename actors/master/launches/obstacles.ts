@@ -22,7 +22,7 @@ import type { Launch } from '../model/launch.ts';
 import type { Allocator } from '../scheduling/allocator/allocator.ts';
 import { Constraints } from '../scheduling/placement/constraints.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
-import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { AgentRegistry, LaunchProblem } from '../state/agent-registry.ts';
 import type { HostList } from '../state/host-list.ts';
 
 export interface ObstacleTrackerDeps {
@@ -334,14 +334,14 @@ function isBlocking(answer: Answer | undefined): boolean {
  * so another host must have had the same account or directory since. And a written directory, such
  * as /scratch, may never have been on this host.
  */
-function describeProblem({ answers, prerequisite }: Entry, own: Answer): string | undefined {
+function describeProblem({ answers, prerequisite }: Entry, own: Answer): LaunchProblem | undefined {
   const { message, isMissing } = own.obstacle!;
-  if (!isMissing) return message;
+  if (!isMissing) return { message };
   const getInode = ({ fingerprint }: Answer) => fingerprint?.split(':')[0];
   const hasIt = (other: Answer) =>
     other.obstacle === undefined &&
     other.atMs >= own.sinceMs &&
     (prerequisite.kind === 'account' || !own.fingerprint || getInode(other) === getInode(own));
   const isLost = own.isKnownThere && answers.values().some(hasIt);
-  return isLost ? `${message}, although another host has it` : undefined;
+  return isLost ? { message: `${message}, although another host has it` } : undefined;
 }

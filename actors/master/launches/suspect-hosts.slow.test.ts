@@ -60,11 +60,12 @@ function createLab(hostCount = 3) {
     listEnds: (ids: string[]) => [...new Set(ids.map((id) => cluster.listStates(id).at(-1)))],
     listFailed: (ids: string[]) => ids.filter((id) => cluster.get(id).state === 'TASK_FAILED'),
     countLaunchesMax: () => Math.max(...launches.values().map(({ length }) => length)),
-    listProblems() {
+    listFaults() {
       const state = cluster.ask('cluster.state', {}) as unknown as ClusterState;
       const { problems } = assessHealth({ coords: [], hasQuorum: true, state });
-      return problems.flatMap(({ code, message }) => (code === 'AGENT_FAULT' ? message : []));
+      return problems.filter(({ code }) => code === 'AGENT_FAULT');
     },
+    listProblems: (): string[] => lab.listFaults().map(({ message }) => message),
   };
   for (const [host, agent] of agents.entries())
     agent.onLaunch = ({ attemptId, info }) => {
@@ -98,6 +99,13 @@ const naming = (host: number) => [
 const RETRY = { retry: { attempts: 2, delaySeconds: 0 } };
 
 describe('one bad host of three', () => {
+  test("is only a warning on the evidence of one user's jobs", () => {
+    const lab = createBadLab();
+    lab.submitArray();
+    lab.cluster.run(25_000);
+    expect(lab.listFaults()).toMatchObject([{ severity: 'warning', owner: 'local' }]);
+  });
+
   describe.each(['submitArray', 'submitEach'] as const)('with %s', (submit) => {
     test.each(['exit', 'signal'] as const)(
       'costs four jobs at most, and names them: %s',

@@ -18,7 +18,7 @@ import { RecordStore, ROOT } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { BoundedMap } from '../../shared/bounded-map.ts';
-import type { AgentRegistry } from '../state/agent-registry.ts';
+import type { AgentRegistry, LaunchProblem } from '../state/agent-registry.ts';
 
 /** So many failures in a row make a host suspect. */
 const FAILURES_MIN = 3;
@@ -240,16 +240,16 @@ export class SuspectHostTracker implements SuspectHosts {
     const before = this.published;
     this.published = new Map();
     const byHost = Map.groupBy(agents.all(), ({ info }) => info?.hostname);
-    const enter = (hostname: string, key: string, describe?: (agentId: AgentId) => string) => {
+    const enter = (hostname: string, key: string, named?: Suspicion) => {
       const onHost = byHost.get(hostname) ?? [];
       for (const { id } of onHost) {
         // The agents of a host get the same text, so that `status` shows it once.
-        agents.avoid(id, key, describe?.(onHost[0]!.id));
+        agents.avoid(id, key, named && describeProblem(named, onHost[0]!.id));
         this.published.set(toKey(id, key), [id, key]);
       }
     };
     for (const { owner, hostname } of avoided) enter(hostname, this.avoidedKeys.get(owner)!);
-    for (const one of problems) enter(one.hostname, one.owner, (id) => describeProblem(one, id));
+    for (const one of problems) enter(one.hostname, one.owner, one);
     for (const [name, entry] of before) if (!this.published.has(name)) agents.allow(...entry);
     const stored = problems.slice(0, PROBLEMS_STORED_MAX).map((one) => storedSuspicion.parse(one));
     if (JSON.stringify(stored) !== this.storedJson) this.znode.put(ROOT, stored);
@@ -266,10 +266,11 @@ function isAvoided({ isNamed, pausedUntilMs }: Suspicion): boolean {
 }
 
 /** Every user may read this, so it has no message of a task, which could name a private path. */
-function describeProblem({ owner, example, failedTasks }: Suspicion, agentId: AgentId): string {
+function describeProblem({ owner, example, failedTasks }: Suspicion, agentId: AgentId): LaunchProblem {
   const retry =
     failedTasks.length > 0
       ? `. To run the tasks again that have failed there: "mesozoo retry ${failedTasks.join(' ')}"`
       : '';
-  return `tasks of ${owner} have failed there in a row, while others succeeded on other hosts. See "mesozoo explain ${example}", repair the host, and run "mesozoo agent undrain ${getAgentName(agentId)}"${retry}`;
+  const message = `tasks of ${owner} have failed there in a row, while others succeeded on other hosts. See "mesozoo explain ${example}", repair the host, and run "mesozoo agent undrain ${getAgentName(agentId)}"${retry}`;
+  return { message, owner };
 }

@@ -26,13 +26,19 @@ import { getBackfillEndMs, type MaintenanceStore, toDrainView } from './maintena
 
 const LAUNCH_PROBLEMS_LISTED = 5;
 
+export interface LaunchProblem {
+  readonly message: string;
+  /** Set if the only evidence is that this user's tasks have failed. */
+  readonly owner?: string;
+}
+
 export class AgentRegistry {
   /**
    * A prerequisite is something that a task needs of a host, such as its account or directory.
    * These are the keys of those that each agent lacks, with the problem if its host is at fault.
    * They outlast the agent's record.
    */
-  readonly avoided = new Map<AgentId, Map<string, string | undefined>>();
+  readonly avoided = new Map<AgentId, Map<string, LaunchProblem | undefined>>();
   private readonly agents = new Map<AgentId, Agent>();
   /** Total measured usage of all agents. */
   readonly usage = new MeasuredSum();
@@ -179,7 +185,7 @@ export class AgentRegistry {
       });
   }
 
-  avoid(id: AgentId, key: string, problem: string | undefined): void {
+  avoid(id: AgentId, key: string, problem: LaunchProblem | undefined): void {
     const keys = this.avoided.get(id) ?? new Map();
     const isNew = !keys.has(key);
     this.avoided.set(id, keys.set(key, problem));
@@ -313,9 +319,7 @@ export class AgentRegistry {
     if (info === undefined || state === 'awaited' || state === 'removed') return undefined;
     const drain = this.maintenance.getDrain(id);
     const lending = state === 'unreachable' ? undefined : this.getLendingView(agent);
-    const launchProblems = [...new Set(this.avoided.get(id)?.values())]
-      .filter((problem) => problem !== undefined)
-      .slice(0, LAUNCH_PROBLEMS_LISTED);
+    const problems = [...(this.avoided.get(id)?.values() ?? [])].filter((one) => one !== undefined);
     return {
       agentId: id,
       hostname: info.hostname,
@@ -331,7 +335,7 @@ export class AgentRegistry {
       version: info.version,
       ...(drain !== undefined && { drain: toDrainView(drain, this.clock.wallMs()) }),
       ...(agent.fault && state !== 'unreachable' && { fault: agent.fault }),
-      ...(launchProblems.length > 0 && state !== 'unreachable' && { launchProblems }),
+      ...(problems.length > 0 && state !== 'unreachable' && toLaunchProblemsView(problems)),
     };
   }
 
@@ -354,4 +358,16 @@ function subtractExternalUse(
   externallyUsed: Resources | undefined,
 ): Resources {
   return externallyUsed === undefined ? total : subtractOrNothing(total, externallyUsed);
+}
+
+function toLaunchProblemsView(
+  problems: readonly LaunchProblem[],
+): Pick<AgentView, 'launchProblems' | 'launchProblemsOwner'> {
+  const messages = new Set(problems.map(({ message }) => message));
+  const { owner } = problems[0]!;
+  const hasOneOwner = owner !== undefined && problems.every((one) => one.owner === owner);
+  return {
+    launchProblems: [...messages].slice(0, LAUNCH_PROBLEMS_LISTED),
+    ...(hasOneOwner && { launchProblemsOwner: owner }),
+  };
 }

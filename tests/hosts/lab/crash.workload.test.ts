@@ -42,7 +42,7 @@ test('a job that crashes its host is held at the fifth loss, and completes after
   const cause = 'is held, because it was lost with its host or its wrapper process 5 times';
   const status = await head.run('mesozoo status');
   const explanation = (await run(`mesozoo explain ${crasher}`)).replaceAll('\n', ' ');
-  expect(status.code).toBe(4);
+  expect(status.code).toBe(0);
   expect(status.all).toContain(`task ${crasher} (crasher) of ada ${cause}`);
   expect(explanation).toContain(cause);
   expect(explanation).toContain('the host was rebooted while the task was running (loss 5 of 5)');
@@ -50,5 +50,5 @@ test('a job that crashes its host is held at the fifth loss, and completes after
   allowEnd('crasher');
   await run(`mesozoo release ${crasher}`);
   await expect.poll(() => readState(crasher), POLLING).toBe('COMPLETED');
-  await head.runOk('mesozoo status');
+  expect(await head.runOk('mesozoo status')).not.toContain(cause);
 }, 600_000);

@@ -49,7 +49,7 @@ export class LostTasks {
       const number = formatTaskNumber({ taskId: task.id, number: task.order });
       return {
         code: 'TASK_HELD',
-        severity: 'degraded',
+        severity: 'warning',
         object: `task/${number}`,
         owner: task.owner,
         message: `task ${number} (${task.request.name}) of ${task.owner} is held, because ${describeRequeueLimit(task)}`,
