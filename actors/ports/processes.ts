@@ -161,6 +161,8 @@ export type ProcessEnd =
       readonly kind: 'exited';
       readonly exitCode: number;
       readonly notExecuted?: true;
+      /** The command has succeeded, but the host went down before its files were synced. */
+      readonly mayLackFiles?: true;
     } & TotalUsage)
   | ({ readonly kind: 'signalled'; readonly signal: string } & TotalUsage)
   /**

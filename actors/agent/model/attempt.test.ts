@@ -30,3 +30,11 @@ test.each([
   const status = toTerminalStatus({ ...end, duringShutdown: true }, undefined, 0, false);
   expect([status.reason, status.hostCrashed]).toEqual(['REASON_AGENT_RESTARTED', hostCrashed]);
 });
+
+test('a success whose files may be incomplete is a failure, and no interruption', () => {
+  const end = { kind: 'exited', exitCode: 0, mayLackFiles: true } as const;
+  const status = toTerminalStatus(end, undefined, 0, false);
+  expect(status).toMatchObject({ state: 'TASK_FAILED', reason: 'REASON_COMMAND_EXITED' });
+  expect(status).not.toHaveProperty('exitCode');
+  expect(formatFailure({ attempts: 1, ...status })).toContain('before its files were synced');
+});

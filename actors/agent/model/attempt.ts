@@ -253,6 +253,13 @@ export function toTerminalStatus(
   }
   switch (end.kind) {
     case 'exited':
+      // A success would release dependent jobs onto files that may be empty.
+      if (end.mayLackFiles) {
+        const { exitCode: _, ...facts } = details;
+        const message =
+          'Command exited with status 0, but the host went down before its files were synced: check them, or retry the task';
+        return { state: 'TASK_FAILED', reason: 'REASON_COMMAND_EXITED', message, ...facts };
+      }
       if (end.exitCode === 0)
         return {
           state: 'TASK_FINISHED',

@@ -8,7 +8,7 @@ import type { ProcessEnd } from '#actors/ports/processes.ts';
 import { readStat } from '../linux/proc.ts';
 import type { ProcessTable } from '../linux/process-table.ts';
 import { sendSignal } from '../linux/signals.ts';
-import { type ExitRecord, hasGrace, readEnd, readRelayPid } from '../sandbox/runs.ts';
+import { type ExitRecord, hasGrace, readEnd, readResult, readRelayPid } from '../sandbox/runs.ts';
 import type { ProcessTree } from './process-tree.ts';
 
 const POLL_MS = 200;
@@ -101,7 +101,8 @@ export class AdoptedProcessPoller {
     const isRebooted = !tree.isOfThisBoot() || (readStat(1)?.startTime ?? 0) > startTime;
     const end = { kind: 'vanished', ...(isRebooted && { duringShutdown: isRebooted }) } as const;
     entry.exitRecord =
-      readEnd(run, isRebooted) ?? (hasWrapper ? undefined : { end, isClean: false });
+      readEnd(run, isRebooted) ??
+      (hasWrapper ? undefined : (readResult(run, isRebooted) ?? { end, isClean: false }));
     return entry.exitRecord === undefined;
   }
 

@@ -47,7 +47,20 @@ export function findOrFence(sandbox: string): StartRecord | undefined {
 
 /** Returns undefined while the command runs, or if its wrapper was killed. */
 export function readEnd(run: string, isRebooted = false): ExitRecord | undefined {
-  const path = getRecordPath(run, 'exit');
+  return readEndRecord(getRecordPath(run, 'exit'), isRebooted);
+}
+
+/**
+ * For a run whose wrapper has died without an exit record. Returns how a long command had ended,
+ * if the wrapper was cleaning up after it or syncing its files.
+ */
+export function readResult(run: string, isRebooted: boolean): ExitRecord | undefined {
+  const record = readEndRecord(getRecordPath(run, 'result'), isRebooted);
+  if (!isRebooted || record?.end.kind !== 'exited' || record.end.exitCode !== 0) return record;
+  return { ...record, end: { ...record.end, mayLackFiles: true } };
+}
+
+function readEndRecord(path: string, isRebooted: boolean): ExitRecord | undefined {
   const record = lstatSync(path, { throwIfNoEntry: false });
   return record && parseEnd(readlinkSync(path), Math.floor(record.mtimeMs), isRebooted);
 }

@@ -7,6 +7,17 @@ my ($WNOHANG, $STDOUT_DESCRIPTOR) = (1, 1);
 # A file system that hangs, or that others keep busy, must not hold back the success for ever.
 my ($SYNC_SECONDS, $POLL_SECONDS) = (30, 0.02);
 
+# Stores how the command has ended, ahead of the exit record (runs.ts).
+sub record_result {
+  my ($request, $result) = @_;
+  sync_records($request) if symlink $result, "$request->{records}result";
+}
+
+sub sync_records {
+  open my $directory, '<', $_[0]{records} =~ s{[^/]*$}{}r or return;
+  syscall $NUMBER{fsync}, fileno $directory;
+}
+
 # Returns false if it has given up the wait. Its child may then remain, so the wrapper must not be reused.
 sub sync_file_systems {
   my ($request) = @_;

@@ -5,12 +5,13 @@
 import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { basename, join } from 'node:path';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { AgentWorld, launchMessage } from '#actors/agent/testing/world.ts';
 import type { LaunchSpec, ProcessIdentity } from '#actors/ports/processes.ts';
 import { silentLog } from '#actors/testing/silent-log.ts';
 import { LinuxProcesses } from '../processes/processes.ts';
+import { findStarted, readResult } from '../sandbox/runs.ts';
 
 let root: string;
 let disk: string;
@@ -53,6 +54,25 @@ it('only a long command that succeeds has its files synced', async () => {
   expect(await isResultDurable('true')).toBe(true);
   expect(await isResultDurable('true', { syncAfterMs: 60_000 })).toBe(false);
   expect(await isResultDurable('false')).toBe(false);
+});
+
+it.each([
+  ['true', { kind: 'exited', exitCode: 0, mayLackFiles: true }],
+  ['exit 3', { kind: 'exited', exitCode: 3 }],
+])('a power cut before the exit record keeps the end of a long "%s"', async (command, end) => {
+  const directory = join(disk, crypto.randomUUID());
+  const onDisk = new LinuxProcesses(directory, silentLog);
+  const spec = { sandbox: 'a.1', argv: ['/bin/sh', '-c', `sleep 0.1; ${command}`], env: {} };
+  const identity = await new Promise((done) => onDisk.launch({ ...spec, syncAfterMs: 50 }, done));
+  await new Promise((done) => onDisk.watch('a.1', identity as ProcessIdentity, done));
+  onDisk.close();
+  const copy = mkdtempSync(join(root, 'copy-'));
+  execFileSync('sh', ['-c', `cp image ${copy}.image && mount -o loop ${copy}.image ${copy}`], { cwd: root });
+  onTestFinished(() => void execFileSync('umount', [copy]));
+  const { run } = findStarted(join(copy, basename(directory), 'a.1'))!;
+  expect(readResult(run, true)?.end).toMatchObject(end);
+  // Only the wrapper was killed, so the files are in the page cache.
+  expect(readResult(run, false)?.end).not.toHaveProperty('mayLackFiles');
 });
 
 it("a directory is opened with the task's permissions", async () => {

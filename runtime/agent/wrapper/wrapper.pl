@@ -62,7 +62,8 @@ while (my $request = read_request()) {
   my $is_recorded = record_exit($request, $end);
   close STDOUT;
   close STDERR;
-  reply("ended $end");
+  # An agent that runs syncs the end in its journal, together with others.
+  reply("ended $end") or sync_records($request);
   # The disk is full, so the exit record is missing. The agent has our reply, but cannot checkpoint it either, and would
   # lose the status if it were restarted. So we keep trying until the record is written.
   pause(1) until $is_recorded or record_exit($request, $end);
@@ -114,11 +115,14 @@ sub run {
   syscall $NUMBER{sigpending}, my $pending = $EMPTY_SET, 8;
   my $is_calm = !$status && $pending eq $EMPTY_SET && $now - $started_at < $BRIEF_TICKS;
   my @host_state = $is_calm ? () : read_host_state();
-  remove_temporary();
-  # This comes after the question, or a shutdown that begins during the sync would turn the success into a loss. A
-  # command that the agent is stopping has not succeeded, whatever its status.
+  # A command that the agent is stopping has no result of its own, whatever its status.
   my $is_long = length $request->{sync_after_ms} && ($now - $started_at) * 10 > $request->{sync_after_ms};
-  $is_clean = 0 if $is_long and not $status and not -l "$request->{records}grace" and not sync_file_systems($request);
+  my $has_result = $is_long && $pid && !-l "$request->{records}grace";
+  # The next two steps can take many seconds. After a power cut in them, the command must not run again.
+  record_result($request, join ' ', $status, $microseconds, $kib_max, @exceeded, @host_state) if $has_result;
+  remove_temporary();
+  # This comes after the question, or a shutdown that begins during the sync would turn the success into a loss.
+  $is_clean = 0 if $has_result and not $status and not sync_file_systems($request);
   my $end = join ' ', $status, $microseconds, $kib_max, $is_clean ? 'clean' : (), @exceeded, @host_state;
   return $end;
 }
@@ -348,7 +352,7 @@ sub report_failure {
   reply('failed ' . $reason =~ tr/\n/\0/r);
 }
 
-# Ignores errors: the command starts even if the agent is gone.
+# Returns false if the agent is gone. The command starts even then.
 sub reply {
   my $MSG_NOSIGNAL = 0x4000;
   send $agent, "$_[0]\n", $MSG_NOSIGNAL;
