@@ -3,6 +3,7 @@ import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatHostPort } from '#protocol/services/catalog.ts';
 import type { IngressSettings, RoutingTable } from '#protocol/services/ingress.ts';
+import { STORAGE_PATH } from './account.ts';
 
 export interface Settings extends IngressSettings {
   readonly ca: string;
@@ -19,6 +20,9 @@ export interface Settings extends IngressSettings {
   readonly ownCertificates: readonly string[];
 }
 
+/** Caddy's working directory. It has nothing secret, and Caddy only reads it. */
+export const CADDY_DIRECTORY = 'caddy';
+export const CA_ROOT_FILE = 'ca-root.pem';
 /** Has a directory for each domain, with one empty file whose name is the proxy's port. */
 const ROUTES_DIRECTORY = 'routes';
 export const ASK_PATH = '/ask';
@@ -29,7 +33,7 @@ export function isOlder(version: string, other: string): boolean {
 }
 
 export function buildCaddyConfig(settings: Settings, version: string): object {
-  const { httpPort, httpsPort, responderPort, storage } = settings;
+  const { httpPort, httpsPort, responderPort } = settings;
   const toResponder = {
     handle: [{ handler: 'reverse_proxy', upstreams: [{ dial: `127.0.0.1:${responderPort}` }] }],
   };
@@ -37,7 +41,7 @@ export function buildCaddyConfig(settings: Settings, version: string): object {
   return {
     // Any account on the host could use the admin endpoint.
     admin: { disabled: true, config: { persist: false } },
-    storage: { module: 'file_system', root: storage },
+    storage: { module: 'file_system', root: STORAGE_PATH },
     apps: {
       tls: buildTlsApp(settings, version),
       http: {
@@ -67,7 +71,7 @@ function buildTlsApp(settings: Settings, version: string): object {
     module: 'acme',
     ca,
     email,
-    trusted_roots_pem_files: caRoot && ['ca-root.pem'],
+    trusted_roots_pem_files: caRoot && [CA_ROOT_FILE],
     // The CA may connect to any ingress host, and only an HTTP challenge can be passed on.
     challenges: { http: { alternate_port: httpPort }, 'tls-alpn': { disabled: true } },
   };
@@ -115,12 +119,13 @@ function buildProxyRoute(proxyHost: string): object {
 
 /** A domain that stays has a route at every moment. */
 export function writeRoutes({ domains }: RoutingTable): void {
-  mkdirSync(ROUTES_DIRECTORY, { recursive: true });
-  for (const domain of readdirSync(ROUTES_DIRECTORY))
-    if (!domains[domain]) rmSync(join(ROUTES_DIRECTORY, domain), { recursive: true });
+  const routes = join(CADDY_DIRECTORY, ROUTES_DIRECTORY);
+  mkdirSync(routes, { recursive: true });
+  for (const domain of readdirSync(routes))
+    if (!domains[domain]) rmSync(join(routes, domain), { recursive: true });
   for (const [domain, port] of Object.entries(domains)) {
     if (port === null) continue;
-    const directory = join(ROUTES_DIRECTORY, domain);
+    const directory = join(routes, domain);
     mkdirSync(directory, { recursive: true });
     const outdated = readdirSync(directory).filter((name) => name !== String(port));
     writeFileSync(join(directory, String(port)), '');

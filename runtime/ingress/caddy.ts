@@ -1,14 +1,16 @@
 /** Keeps one Caddy process running, and finds out why it cannot. */
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, type ChildProcessByStdio, execFile, type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
+import type { Readable, Writable } from 'node:stream';
 import { promisify } from 'node:util';
 import { anyText, oneOf, parseChecked, record } from '#protocol/core/checks.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { type IngressFault, OLDEST_CADDY } from '#protocol/services/ingress.ts';
 import { tryReadText } from '../basics/try-read.ts';
-import { isOlder, type Settings } from './caddy-config.ts';
+import { openStorage, STORAGE_PATH, withoutRoot } from './account.ts';
+import { CADDY_DIRECTORY, isOlder, type Settings } from './caddy-config.ts';
 
 const CHECK_INTERVAL_MS = 3000;
 const VERSION_TIMEOUT_MS = 30_000;
@@ -20,6 +22,8 @@ const isOrderFailure = record({
   error: anyText,
 });
 
+type CaddyProcess = ChildProcessByStdio<Writable, null, Readable>;
+
 export class Caddy {
   version: string | undefined;
   fault: IngressFault | undefined;
@@ -29,6 +33,8 @@ export class Caddy {
   private readonly buildConfig: (version: string) => object;
   private readonly onOrderFailed: (domain: string, error: string) => void;
   private child: ChildProcess | undefined;
+  /** The descriptor of the storage's directory. */
+  private storage: number | undefined;
   private isStopping = false;
   private nextCheckAtMs = 0;
 
@@ -69,8 +75,8 @@ export class Caddy {
 
   private async start(): Promise<void> {
     const { caddy } = this.settings;
-    // Caddy gets no own certificate in a variable, and keeps its files in the sandbox.
-    const env = { PATH: process.env.PATH, HOME: process.cwd() };
+    // Caddy gets no own certificate in a variable, and keeps all its files in the storage.
+    const env = { PATH: process.env.PATH, HOME: STORAGE_PATH };
     let output: string;
     try {
       const options = { env, timeout: VERSION_TIMEOUT_MS };
@@ -83,10 +89,15 @@ export class Caddy {
     if (this.version && isOlder(this.version, OLDEST_CADDY))
       return this.fail('tooOld', this.version);
     if (this.isStopping) return;
-    const child = spawn(caddy, ['run', '--config', '-'], {
-      env,
-      stdio: ['pipe', 'ignore', 'pipe'],
-    });
+    let child: CaddyProcess;
+    try {
+      this.storage ??= openStorage(this.settings.storage);
+      const [program, ...args] = withoutRoot([caddy, 'run', '--config', '-']);
+      const stdio: StdioOptions = ['pipe', 'ignore', 'pipe', this.storage];
+      child = spawn(program!, args, { env, cwd: CADDY_DIRECTORY, stdio }) as CaddyProcess;
+    } catch (error) {
+      return this.fail('exited', `Caddy cannot be started: ${(error as Error).message}`);
+    }
     this.child = child;
     let lastLine = '';
     // The configuration has the keys of own certificates, so it is in no file.

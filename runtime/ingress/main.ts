@@ -8,7 +8,7 @@
  */
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -21,14 +21,16 @@ import {
   SETTINGS_VARIABLE,
 } from '#protocol/services/ingress.ts';
 import { Caddy } from './caddy.ts';
-import { buildCaddyConfig, type Settings, writeRoutes } from './caddy-config.ts';
+import { buildCaddyConfig, CA_ROOT_FILE, CADDY_DIRECTORY, type Settings, writeRoutes } from './caddy-config.ts';
 import { Certificates, readOwnCertificates } from './certificates.ts';
 import { createResponder } from './responder.ts';
 
 const INTERVAL_MS = 500;
 
 async function main(): Promise<void> {
-  process.umask(0o077);
+  // Caddy must read the routes. It keeps its own files private.
+  process.umask(0o022);
+  mkdirSync(CADDY_DIRECTORY, { recursive: true });
   const written: IngressSettings = JSON.parse(process.env[SETTINGS_VARIABLE]!);
   const { ca = ingressDefaults.ca } = written;
   const own = readOwnCertificates(written.certificates ?? []);
@@ -54,7 +56,7 @@ async function main(): Promise<void> {
     isReady: () => caddy.isServing && own.fault === undefined,
   });
   await once(responder.listen(settings.responderPort, '127.0.0.1'), 'listening');
-  if (settings.caRoot !== undefined) writeFileSync('ca-root.pem', settings.caRoot);
+  if (settings.caRoot !== undefined) writeFileSync(join(CADDY_DIRECTORY, CA_ROOT_FILE), settings.caRoot);
   for (const signal of ['SIGTERM', 'SIGINT'])
     process.on(signal, () => caddy.stop().then(() => process.exit(0)));
 

@@ -127,6 +127,9 @@ test("the application gets the client's address and scheme, and HTTP is redirect
       expect(await getStatus(`-H 'Host: ${name}' https://${SHOP}`)).toBe('404');
     expect((await outside.run(`${curl} -k https://other.example.test`)).code).toBe(35);
     expect(await host.runOk('ss -Hltnp | grep caddy | wc -l')).toBe('2');
+    const status = await host.runOk('cat /proc/$(pgrep -x caddy)/status');
+    // The one capability is CAP_NET_BIND_SERVICE.
+    expect(status).toMatch(/^Uid:(\t65533){4}$.*^CapPrm:\t0+400$/ms);
   }
 });
 
