@@ -132,7 +132,10 @@ test('a cluster under Compose is saved, restored, recovered, upgraded and moved'
   await run(`mesozoo zk get /kept && ${submit} -- true`);
 
   await run('mkdir .git && echo 0123abcd > .git/HEAD');
+  await run(`${submit} -d --name long -- sleep 180`);
   const written = await writeDuring(ports.zookeeper, () => runGuide(GUIDE, 'Upgrade'));
+  await run('mesozoo wait long');
+  expect(JSON.parse(await run('mesozoo explain --json long')).requeues ?? []).toEqual([]);
   const { children } = await request('mz.znode.children', { path: '/load' });
   expect(children).toEqual(expect.arrayContaining(written));
   const commits = await run(

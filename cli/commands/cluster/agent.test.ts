@@ -91,6 +91,16 @@ describe('agent drain', () => {
     const result = await cluster.run('agent', 'drain', 'blue-1');
     expect(result).toEqual({ exitCode: 0, stdout: `blue-1 ${text}\n`, stderr: '' });
   });
+
+  test.each([
+    [{ drain: { sinceMs: 0 }, attempts: 1, serviceInstances: 1 }, 0],
+    [{ attempts: 1 }, 1],
+  ])('--wait ends at %j with the exit code %i', async (last, exitCode) => {
+    const lists = [{}, { drain: { sinceMs: 0 }, attempts: 0, state: 'unreachable' }, last];
+    cluster.replies['cluster.agents'] = () => ({ agents: [agent('blue-1', lists.shift())] });
+    expect(await cluster.run('agent', 'drain', 'blue-1', '--wait')).toMatchObject({ exitCode });
+    expect(lists).toEqual([]);
+  });
 });
 
 test.each([

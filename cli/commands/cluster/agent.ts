@@ -1,5 +1,6 @@
 /** `mesozoo agent ls|drain|undrain|unreserve|gone`: lists agents and takes them out of service. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import {
@@ -8,6 +9,7 @@ import {
   formatAgentReason,
 } from '#protocol/cluster/agent-api.ts';
 import { formatVolumeName } from '#protocol/cluster/volume-usage.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import { findAgent, listAgents } from '../../core/agent-lookup.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
@@ -22,6 +24,12 @@ import { formatTable } from '../../format/table.ts';
 import { formatLocalTime } from '../../format/times.ts';
 
 const agentArgument = 'agent name, hostname, id or id prefix';
+const DRAIN_POLL_MS = 500;
+
+interface DrainOptions {
+  readonly within?: number;
+  readonly wait?: true;
+}
 
 export function addAgent(program: Command, deps: CommandDeps): void {
   const agent = program
@@ -74,6 +82,7 @@ function addDrain(agent: Command, deps: CommandDeps): void {
       'kill tasks that are still running after this time: 0, 90s, 10m, 1h',
       parseSecondsOption,
     )
+    .option('--wait', "return when the agent's tasks have ended, apart from instances of services")
     .addHelpText(
       'after',
       `
@@ -88,15 +97,35 @@ Examples:
   mesozoo agent drain agent-2
   mesozoo agent drain agent-2 --within 10m`,
     );
-  setAction(deps, command, async (context, word: string, { within }: { within?: number }) => {
+  setAction(deps, command, async (context, word: string, { within, wait }: DrainOptions) => {
     const more = within === undefined ? {} : { withinSeconds: within };
     const found = await changeAgent(context, 'drain', word, more);
     if (!context.json)
       context.print(
         `${sanitize(getAgentName(found.agentId))} ${formatDrainStatus(found, context)}\n`,
       );
+    if (wait) await waitUntilDrained(context, found);
     return exitCodes.ok;
   });
+}
+
+/** An instance may be unable to leave, for example for its volume, so none is waited for. */
+async function waitUntilDrained({ connection }: Context, first: AgentEntry): Promise<void> {
+  let agent = first;
+  // A new leader does not know the tasks of an agent that has not registered with it yet.
+  while (
+    agent.state === 'unreachable' ||
+    agent.drain?.acceptsTasks ||
+    agent.attempts > (agent.serviceInstances ?? 0)
+  ) {
+    await sleep(DRAIN_POLL_MS);
+    agent = await findAgent(connection, agent.agentId);
+    if (agent.drain === undefined)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `somebody has ended the drain of ${getAgentName(agent.agentId)}: drain it again`,
+      );
+  }
 }
 
 function addUndrain(agent: Command, deps: CommandDeps): void {
