@@ -5,7 +5,7 @@ import { scaleRuns } from '#tests/long-form.ts';
 import { startBusyHost } from './faults/kinds/busy-host.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeMasterNode } from './nodes/master.ts';
-import { SYSTEM_DIGEST } from './nodes/node.ts';
+import { SYSTEM_DIGEST } from './core/secret.ts';
 
 const SEEDS = Array.from(
   { length: Number(process.env.BUSY_SEEDS ?? scaleRuns(2)) },

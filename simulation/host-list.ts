@@ -2,7 +2,8 @@
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import { type ClusterNode, makeClientNode, SYSTEM_DIGEST } from './nodes/node.ts';
+import { SYSTEM_DIGEST } from './core/secret.ts';
+import { type ClusterNode, makeClientNode } from './nodes/node.ts';
 import { type Command, CommandClient } from './workload/services/command-client.ts';
 import type { World } from './world/world.ts';
 

@@ -12,6 +12,7 @@ import type { Actor } from '#actors/ports/actor.ts';
 import { taskBuckets } from '#protocol/znodes/paths.ts';
 import { scaleRuns } from '#tests/long-form.ts';
 import { SimulatedClock } from './core/clock.ts';
+import { SYSTEM_DIGEST } from './core/secret.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeMasterNode } from './nodes/master.ts';
 import * as nodes from './nodes/node.ts';
@@ -36,7 +37,7 @@ function comeToRest(cluster: Cluster): void {
 /** Starts a cluster as `npm start` does: on one host, and so with one wall clock. */
 function startAll(seed: number) {
   vi.mocked(nodes.drawClockError).mockReturnValue({ rate: 1, wallOffsetMs: 0 });
-  const cluster = new Cluster({ seed, systemDigest: nodes.SYSTEM_DIGEST }).ready();
+  const cluster = new Cluster({ seed, systemDigest: SYSTEM_DIGEST }).ready();
   const masters = [1, 2].map((number) => makeMasterNode(cluster.world, number).process);
   const agent = makeAgentNode({
     world: cluster.world,

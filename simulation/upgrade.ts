@@ -1,7 +1,8 @@
 /** Finalizes the upgrade of a cluster that was created at the oldest cluster version. */
 import { LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import { makeClientNode, SYSTEM_DIGEST } from './nodes/node.ts';
+import { SYSTEM_DIGEST } from './core/secret.ts';
+import { makeClientNode } from './nodes/node.ts';
 import { type Command, CommandClient } from './workload/services/command-client.ts';
 import type { World } from './world/world.ts';
 

@@ -20,14 +20,8 @@ import { SimulatedVolumes } from '../processes/volumes.ts';
 import { SimulatedDisk } from '../world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
-import {
-  CLUSTER,
-  type ClusterNode,
-  drawClockError,
-  drawClusterId,
-  SYSTEM_DIGEST,
-  withClusterFilter,
-} from './node.ts';
+import { SYSTEM_DIGEST } from '../core/secret.ts';
+import { CLUSTER, type ClusterNode, drawClockError, drawClusterId, withClusterFilter } from './node.ts';
 
 /** Short enough for a revocable attempt to starve within a run. */
 const STARVATION_MS = 3_000;

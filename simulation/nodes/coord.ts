@@ -9,14 +9,8 @@ import type { LogOracle } from '../oracles/log-oracle.ts';
 import { SimulatedDisk } from '../world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
-import {
-  CLUSTER,
-  CLUSTER_ID,
-  type ClusterNode,
-  drawClockError,
-  drawClusterId,
-  SYSTEM_DIGEST,
-} from './node.ts';
+import { SYSTEM_DIGEST } from '../core/secret.ts';
+import { CLUSTER, CLUSTER_ID, type ClusterNode, drawClockError, drawClusterId } from './node.ts';
 
 export interface CoordNode extends ClusterNode<CoordActor> {
   readonly kind: 'coord';

@@ -13,14 +13,8 @@ import { taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
 import { SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
-import {
-  CLUSTER,
-  type ClusterNode,
-  drawClockError,
-  drawClusterId,
-  SYSTEM_DIGEST,
-  withClusterFilter,
-} from './node.ts';
+import { SYSTEM_DIGEST } from '../core/secret.ts';
+import { CLUSTER, type ClusterNode, drawClockError, drawClusterId, withClusterFilter } from './node.ts';
 
 export function isLeadingMaster({ process }: ClusterNode): boolean {
   const { actor, isRunning } = process;

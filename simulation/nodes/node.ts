@@ -11,7 +11,6 @@ import type { World } from '../world/world.ts';
 
 export const CLUSTER = 'mz';
 export const CLUSTER_ID = 'test';
-export const SYSTEM_DIGEST = 'system:simulated_secret';
 
 export type NodeKind = 'coord' | 'master' | 'agent' | 'client';
 

@@ -1,5 +1,5 @@
 import { createCipher } from '#actors/testing/cipher.ts';
-import { SYSTEM_DIGEST } from '../nodes/node.ts';
+import { SYSTEM_DIGEST } from '../core/secret.ts';
 
 const cipher = createCipher(SYSTEM_DIGEST);
 

@@ -6,7 +6,7 @@ import { Seal } from '#actors/shared/auth/seal.ts';
 import { selectExported } from '#cli/tasks/options/submit-environment.ts';
 import { type RelayedRequestName, relayedRequests } from '#protocol/agents/task-relay.ts';
 import { taskRequests } from '#protocol/tasks/task-api.ts';
-import { SYSTEM_DIGEST } from '#simulation/nodes/node.ts';
+import { SYSTEM_DIGEST } from '#simulation/core/secret.ts';
 import { HostProcesses } from '#simulation/processes/processes.ts';
 import type { Json } from '../mesos/http-response.ts';
 import { MultiUserCluster, SECRET } from './multi-user-cluster.ts';

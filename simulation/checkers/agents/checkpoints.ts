@@ -10,7 +10,7 @@ import type { AgentMessage, MasterMessage, StatusUpdate } from '#protocol/agents
 import { decode } from '#protocol/core/codec.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import type { AgentNode } from '../../nodes/agent.ts';
-import { SYSTEM_DIGEST } from '../../nodes/node.ts';
+import { SYSTEM_DIGEST } from '../../core/secret.ts';
 import type { World } from '../../world/world.ts';
 import { listCompactionLosses } from './compaction.ts';
 import { StopChecker } from './stops.ts';
