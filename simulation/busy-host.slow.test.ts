@@ -2,10 +2,10 @@
 import { describe, expect, test } from 'vitest';
 import { Cluster, type Pending, subjects } from '#actors/coord/testing/cluster.ts';
 import { scaleRuns } from '#tests/long-form.ts';
+import { SYSTEM_DIGEST } from './core/secret.ts';
 import { startBusyHost } from './faults/kinds/busy-host.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeMasterNode } from './nodes/master.ts';
-import { SYSTEM_DIGEST } from './core/secret.ts';
 
 const SEEDS = Array.from(
   { length: Number(process.env.BUSY_SEEDS ?? scaleRuns(2)) },

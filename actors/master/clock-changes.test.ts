@@ -58,7 +58,10 @@ test.each([4 * HOUR_MS, 3 * DAY_MS, 400 * DAY_MS])(
     setClock(-aheadMs);
     master = cluster.failOver(master);
     setClock(4 * HOUR_MS);
-    expect(show()).toMatchObject({ runs: 1, lastSkipped: { reason: expect.stringContaining('has run already') } });
+    expect(show()).toMatchObject({
+      runs: 1,
+      lastSkipped: { reason: expect.stringContaining('has run already') },
+    });
     setClock(DAY_MS);
     expect(show().runs).toBe(2);
   },

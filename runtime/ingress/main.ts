@@ -21,7 +21,13 @@ import {
   SETTINGS_VARIABLE,
 } from '#protocol/services/ingress.ts';
 import { Caddy } from './caddy.ts';
-import { buildCaddyConfig, CA_ROOT_FILE, CADDY_DIRECTORY, type Settings, writeRoutes } from './caddy-config.ts';
+import {
+  buildCaddyConfig,
+  CA_ROOT_FILE,
+  CADDY_DIRECTORY,
+  type Settings,
+  writeRoutes,
+} from './caddy-config.ts';
 import { Certificates, readOwnCertificates } from './certificates.ts';
 import { createResponder } from './responder.ts';
 
@@ -56,7 +62,8 @@ async function main(): Promise<void> {
     isReady: () => caddy.isServing && own.fault === undefined,
   });
   await once(responder.listen(settings.responderPort, '127.0.0.1'), 'listening');
-  if (settings.caRoot !== undefined) writeFileSync(join(CADDY_DIRECTORY, CA_ROOT_FILE), settings.caRoot);
+  if (settings.caRoot !== undefined)
+    writeFileSync(join(CADDY_DIRECTORY, CA_ROOT_FILE), settings.caRoot);
   for (const signal of ['SIGTERM', 'SIGINT'])
     process.on(signal, () => caddy.stop().then(() => process.exit(0)));
 

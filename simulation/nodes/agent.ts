@@ -13,6 +13,7 @@ import type { Account } from '#protocol/auth/accounts.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
+import { SYSTEM_DIGEST } from '../core/secret.ts';
 import type { SimulatedShutdown } from '../processes/host-shutdown.ts';
 import { HostProcesses, type VirtualProcess } from '../processes/processes.ts';
 import { SimulatedProxy } from '../processes/proxy.ts';
@@ -20,8 +21,13 @@ import { SimulatedVolumes } from '../processes/volumes.ts';
 import { SimulatedDisk } from '../world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
-import { SYSTEM_DIGEST } from '../core/secret.ts';
-import { CLUSTER, type ClusterNode, drawClockError, drawClusterId, withClusterFilter } from './node.ts';
+import {
+  CLUSTER,
+  type ClusterNode,
+  drawClockError,
+  drawClusterId,
+  withClusterFilter,
+} from './node.ts';
 
 /** Short enough for a revocable attempt to starve within a run. */
 const STARVATION_MS = 3_000;

@@ -5,11 +5,11 @@ import type { CoordLimits } from '#actors/coord/config/limits.ts';
 import { CoordActor } from '#actors/coord/server/coord.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
+import { SYSTEM_DIGEST } from '../core/secret.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
 import { SimulatedDisk } from '../world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
-import { SYSTEM_DIGEST } from '../core/secret.ts';
 import { CLUSTER, CLUSTER_ID, type ClusterNode, drawClockError, drawClusterId } from './node.ts';
 
 export interface CoordNode extends ClusterNode<CoordActor> {

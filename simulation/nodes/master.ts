@@ -10,11 +10,17 @@ import { policyNames } from '#protocol/cluster/role-api.ts';
 import type { MasterId } from '#protocol/core/ids.ts';
 import { inboxPrefixes } from '#protocol/nats/subjects.ts';
 import { taskBuckets, treePaths } from '#protocol/znodes/paths.ts';
+import { SYSTEM_DIGEST } from '../core/secret.ts';
 import type { LogOracle } from '../oracles/log-oracle.ts';
 import { SimulatedProcess } from '../world/process.ts';
 import type { World } from '../world/world.ts';
-import { SYSTEM_DIGEST } from '../core/secret.ts';
-import { CLUSTER, type ClusterNode, drawClockError, drawClusterId, withClusterFilter } from './node.ts';
+import {
+  CLUSTER,
+  type ClusterNode,
+  drawClockError,
+  drawClusterId,
+  withClusterFilter,
+} from './node.ts';
 
 export function isLeadingMaster({ process }: ClusterNode): boolean {
   const { actor, isRunning } = process;

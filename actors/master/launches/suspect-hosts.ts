@@ -266,7 +266,10 @@ function isAvoided({ isNamed, pausedUntilMs }: Suspicion): boolean {
 }
 
 /** Every user may read this, so it has no message of a task, which could name a private path. */
-function describeProblem({ owner, example, failedTasks }: Suspicion, agentId: AgentId): LaunchProblem {
+function describeProblem(
+  { owner, example, failedTasks }: Suspicion,
+  agentId: AgentId,
+): LaunchProblem {
   const retry =
     failedTasks.length > 0
       ? `. To run the tasks again that have failed there: "mesozoo retry ${failedTasks.join(' ')}"`

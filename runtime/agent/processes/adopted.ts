@@ -8,7 +8,7 @@ import type { ProcessEnd } from '#actors/ports/processes.ts';
 import { readStat } from '../linux/proc.ts';
 import type { ProcessTable } from '../linux/process-table.ts';
 import { sendSignal } from '../linux/signals.ts';
-import { type ExitRecord, hasGrace, readEnd, readResult, readRelayPid } from '../sandbox/runs.ts';
+import { type ExitRecord, hasGrace, readEnd, readRelayPid, readResult } from '../sandbox/runs.ts';
 import type { ProcessTree } from './process-tree.ts';
 
 const POLL_MS = 200;

@@ -67,7 +67,9 @@ it.each([
   await new Promise((done) => onDisk.watch('a.1', identity as ProcessIdentity, done));
   onDisk.close();
   const copy = mkdtempSync(join(root, 'copy-'));
-  execFileSync('sh', ['-c', `cp image ${copy}.image && mount -o loop ${copy}.image ${copy}`], { cwd: root });
+  execFileSync('sh', ['-c', `cp image ${copy}.image && mount -o loop ${copy}.image ${copy}`], {
+    cwd: root,
+  });
   onTestFinished(() => void execFileSync('umount', [copy]));
   const { run } = findStarted(join(copy, basename(directory), 'a.1'))!;
   expect(readResult(run, true)?.end).toMatchObject(end);
