@@ -282,3 +282,28 @@ volumes: { up: { name: kept-up, external: true } }`,
   await expectRows(1);
   expect(await run('docker ps -aqf label=kept | wc -l')).toBe('2\n');
 });
+
+test('no project starts on an empty volume beside the one that Compose would mount', {
+  timeout: 900_000,
+}, async () => {
+  const apply = async (project: string, volume: string, options = '') => {
+    const cwd = host.write(project, {
+      'compose.yaml': `
+services:
+  main:
+    image: proxy:1
+    command: [sh, -c, "touch /up/${project}; trap exit TERM; sleep 100000 & wait"]
+    healthcheck: { test: test -e /up/writer, interval: 1s, retries: 60 }
+    volumes: [up:/up]
+volumes: { up: ${volume} }`,
+    });
+    await host.shell(`mesozoo service apply ${options} compose.yaml`, { cwd });
+  };
+  await host.docker('volume', 'create', 'photos');
+  await expect(apply('writer', '{ name: photos }')).rejects.toThrow('Docker volumes photos');
+  await apply('writer', '{ name: photos }', '--empty-volumes');
+  const external = '{name: writer-photos, external: true}';
+  await expect(apply('reader', '{ name: photos }')).rejects.toThrow(external);
+  await apply('reader', external);
+  await host.shell('mesozoo service rm -a reader; mesozoo service rm -a writer --volumes');
+});
