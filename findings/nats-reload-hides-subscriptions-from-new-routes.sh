@@ -3,10 +3,15 @@
 # announced to routes that open later. The client sees no error, and receives what is published on its own server.
 # Subscribing again repairs it. 2.15.3 loses none; pass the path of a nats-server to try it.
 #
+# A subscription that ends during a reload can hide later ones to its subject, even from open routes. Subscribing again
+# does not repair that.
+#
 # Observed with two servers (the counts vary):
 #   from the same server: 0 of 10000 subscriptions get nothing
 #   from a server that started later: 245 of 10000 subscriptions get nothing
 #   after subscribing again: 0 of 10000 subscriptions get nothing
+#   after unsubscribing during reloads: 105 of 10000 subscriptions get nothing
+#   after subscribing again: 105 of 10000 subscriptions get nothing
 set -euo pipefail
 directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT
@@ -69,4 +74,14 @@ missing = find_missing("from a server that started later", remote)
 assert missing
 send(client, *(f"UNSUB {subject}\r\nSUB {subject} {subject}" for subject in missing))
 assert not find_missing("after subscribing again", remote)
+
+for number, subject in enumerate(subjects):
+    if number % 50 == 0:
+        first.send_signal(signal.SIGHUP)
+    send(client, f"UNSUB {subject}")
+time.sleep(1)
+send(client, *(f"SUB {subject} {subject}" for subject in subjects))
+missing = find_missing("after unsubscribing during reloads", remote)
+send(client, *(f"UNSUB {subject}\r\nSUB {subject} {subject}" for subject in missing))
+assert find_missing("after subscribing again", remote)
 END
