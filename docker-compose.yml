@@ -38,6 +38,8 @@ x-coord-environment: &coord-environment
   # Same value as in supervisor/children/server-command.ts.
   NODE_OPTIONS: --max-semi-space-size=8
   MESOZOO_ZOO_CFG: /etc/mesozoo/zoo.cfg
+  # A container cannot tell which account uses a published port, so ZooKeeper clients need a login, unless this is "optional".
+  MESOZOO_ZOOKEEPER_LOGIN: ${MESOZOO_ZOOKEEPER_LOGIN:-}
   MESOZOO_COORDS_PER_HOST: 3
   MESOZOO_COORD_SECRET: ${MESOZOO_COORD_SECRET:?generate the secrets first with "npm run secrets"}
 

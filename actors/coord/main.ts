@@ -12,6 +12,7 @@ import { followKeyring } from '#runtime/auth/secrets-file.ts';
 import { pauseEventLoop, systemClock } from '#runtime/basics/clock.ts';
 import { systemRandom } from '#runtime/basics/random.ts';
 import { measureCoordCapacity } from '#runtime/coord/capacity.ts';
+import { createPeerCheck } from '#runtime/coord/trusted-peers.ts';
 import { startServerReports } from '#runtime/host-report/server.ts';
 import { AnonymousProbe } from '#runtime/nats/anonymous-probe.ts';
 import { connectRole } from '#runtime/nats/role-connection.ts';
@@ -72,12 +73,16 @@ void runProcess({
       secure: config.zookeeperSecurePort,
     });
     const port = config.zookeeperPort ?? settings.clientPort;
-    // If NATS requires credentials, unauthenticated ZooKeeper clients must not reconfigure the
-    // quorum or read the system's znodes either.
+    // If NATS requires credentials, ZooKeeper's port does too, except from trusted accounts. Even
+    // those must log in to reconfigure the quorum or read the system's znodes.
     const anonymousProbe =
       port !== undefined && new AnonymousProbe(config.nats, log, main.transport);
     if (anonymousProbe) await anonymousProbe.start();
     const isLocked = () => anonymousProbe && !anonymousProbe.isAllowed();
+    const isTrustedPeer =
+      config.zookeeperLogin === 'optional'
+        ? undefined
+        : createPeerCheck(config.zookeeperAccounts, log);
     const tls = settings.secure && openClientTls(settings.secure, log);
     const sasl = settings.sasl && openSasl(settings.sasl);
     const tcp = openTcp({ tls, log });
@@ -138,7 +143,7 @@ void runProcess({
             zookeeper: {
               host,
               port,
-              settings: { ...settings, isLocked },
+              settings: { ...settings, isLocked, isTrustedPeer },
               server: parsed?.servers.find(({ id }) => id === config.member),
               process: readProcessInfo(config.data, redactSecrets(zooCfg), () =>
                 collectProcessMetrics('coord', config.data, {

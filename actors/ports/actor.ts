@@ -256,6 +256,8 @@ export interface AtomicFileWriter {
 export interface TcpConnection {
   readonly remoteAddress: string;
   readonly remotePort: number;
+  /** Undefined without a network. */
+  readonly ends?: TcpEnds;
   readonly isSecure: boolean;
   /**
    * The subject of the client certificate in RFC 2253 form. Undefined if the client presented none.

@@ -106,8 +106,18 @@ function printAddresses(deps: SummaryDeps, { cluster, logins }: ReadyCluster): v
     ])
       terminal.line(line);
   if (logins !== undefined) terminal.line(`Access: ${logins.summary}`);
+  if (logins !== undefined && !isAnonymous)
+    terminal.line(`ZooKeeper access: ${describeZooKeeperAccess(options)}`);
   terminal.line(`Logs: ${formatPath(data.resolve('logs'))}/`);
   printCommands(terminal, command);
+}
+
+function describeZooKeeperAccess({ zookeeperLogin, zookeeperAccounts }: UpOptions): string {
+  if (zookeeperLogin === 'required') return 'every client needs a login';
+  if (zookeeperLogin === 'optional')
+    return 'open to every account without a login, because of --zookeeper-login optional';
+  const accounts = ['root', ...(zookeeperAccounts?.split(',') ?? [])].join(', ');
+  return `a login is required, except from ${accounts} and the cluster's account on this host`;
 }
 
 function printCommands(terminal: Terminal, command: CommandLocation | undefined): void {

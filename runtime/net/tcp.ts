@@ -4,10 +4,18 @@
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
-import type { Logger, Tcp, TcpAddress, TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
+import type {
+  Logger,
+  Tcp,
+  TcpAddress,
+  TcpConnection,
+  TcpEnds,
+  TcpHandlers,
+} from '#actors/ports/actor.ts';
 import { assert } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { openFilesMax } from '../process/process-info.ts';
+import { getTcpEnds } from './tcp-ends.ts';
 import type { ClientTls } from './tls/client-tls.ts';
 import { formatSubjectName } from './tls/subject-name.ts';
 
@@ -149,7 +157,7 @@ function verifyClientCertificate(
   const certificate = socket.getPeerX509Certificate();
   if (options.requestCert !== true || certificate === undefined) return { subject: undefined };
   if (!socket.authorized) return { refused: String(socket.authorizationError) };
-  const address = unmapIpv4(socket.remoteAddress ?? '');
+  const address = getTcpEnds(socket).peerAddress;
   if (verifiesAddress && certificate.checkIP(address) === undefined)
     return { refused: `the client certificate is not valid for the address ${address}` };
   try {
@@ -197,14 +205,15 @@ function detectTls(
 class SocketConnection implements TcpConnection {
   readonly remoteAddress: string;
   readonly remotePort: number;
+  readonly ends: TcpEnds;
   readonly isSecure: boolean;
   readonly subject: string | undefined;
   private readonly socket: Socket;
 
   constructor(socket: Socket, subject: string | undefined) {
-    // Node knows no address or port if the client has already reset the connection.
-    this.remoteAddress = unmapIpv4(socket.remoteAddress ?? '');
-    this.remotePort = socket.remotePort ?? 0;
+    this.ends = getTcpEnds(socket);
+    this.remoteAddress = this.ends.peerAddress;
+    this.remotePort = this.ends.peerPort;
     this.isSecure = 'encrypted' in socket;
     this.subject = subject;
     this.socket = socket;
@@ -245,9 +254,4 @@ function attachHandlers(socket: Socket, handlers: TcpHandlers): void {
   // A 'close' event follows, which is all the owner needs.
   socket.on('error', () => undefined);
   socket.on('close', () => handlers.closed());
-}
-
-/** ACLs name `127.0.0.1`, not `::ffff:127.0.0.1`. */
-function unmapIpv4(address: string): string {
-  return address.startsWith('::ffff:') ? address.slice('::ffff:'.length) : address;
 }

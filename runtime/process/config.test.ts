@@ -26,7 +26,6 @@ describe('process options', () => {
       member: 2,
       data: '/d',
       coordsPerHost: 1,
-      zookeeperLogin: 'optional',
     });
   });
 

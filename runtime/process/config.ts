@@ -195,8 +195,13 @@ const schemas = {
       zookeeperAdminPort: port.optional(),
       zookeeperMetricsPort: port.optional(),
       zooCfg: z.string().min(1).optional(),
-      /** `required` closes the ZooKeeper port of every coord to clients without a login. */
-      zookeeperLogin: z.enum(['optional', 'required']).default('optional'),
+      /**
+       * Who needs a login on the ZooKeeper port. `required`: everybody, at every coord. `optional`:
+       * nobody. By default, everybody but root, the coord's account and `zookeeperAccounts`.
+       */
+      zookeeperLogin: z.enum(['optional', 'required']).optional(),
+      /** Names of local accounts, separated by commas. */
+      zookeeperAccounts: z.string().min(1).optional(),
       /** The limit on the znodes of clients. The lowest that any coord was given applies. */
       znodeDataMib: integer.min(1).optional(),
       /** The coords that share this host's memory and disk, for the default of that limit. */

@@ -30,6 +30,7 @@ const cases: Record<SettingKey, Case> = {
   nats: ['nats://a:4222', 'nats://a:4222', 'nats://anna:password@a'],
   zooCfg: ['zoo.cfg', resolve('zoo.cfg'), ''],
   zookeeperLogin: ['required', 'required', 'on', 'MESOZOO_ZOOKEEPER_LOGIN'],
+  zookeeperAccounts: ['kafka,ada', 'kafka,ada', 'kafka,', 'MESOZOO_ZOOKEEPER_ACCOUNTS'],
   znodeDataMib: ['64', 64, '0', 'MESOZOO_ZNODE_DATA_MIB'],
   credentials: ['file:///etc/logins', '/etc/logins', '', 'MESOZOO_CREDENTIALS'],
   anonymous: ['on', 'on', 'yes'],

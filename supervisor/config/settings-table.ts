@@ -174,10 +174,21 @@ export const settingsTable = {
   zookeeperLogin: {
     section: 'clients',
     argument: 'mode',
-    help: 'required closes the ZooKeeper port of every coord to clients without a login (default: optional)',
+    help: "who needs a login on ZooKeeper's port: with required, everybody, at every coord; with optional, nobody, at this host's coords (default: all but root, the cluster's account and --zookeeper-accounts)",
     schema: z.enum(['optional', 'required']).optional(),
     since: '1.4',
     childVariable: 'MESOZOO_ZOOKEEPER_LOGIN',
+  },
+  zookeeperAccounts: {
+    section: 'clients',
+    argument: 'names',
+    help: "further accounts of this host that need no login on ZooKeeper's port, separated by commas",
+    schema: z
+      .string()
+      .regex(/^[^\s,:]+(,[^\s,:]+)*$/, 'expected names of accounts, for example kafka,traefik')
+      .optional(),
+    since: '1.5',
+    childVariable: 'MESOZOO_ZOOKEEPER_ACCOUNTS',
   },
   znodeDataMib: {
     section: 'clients',

@@ -9,6 +9,7 @@ const TIMEOUT_MS = 30_000;
 const REPLY_BYTES_MAX = 256 * 1024 * 1024;
 const NO_NODE = -101;
 const NO_AUTH = -102;
+const SESSION_REQUIRES_AUTH = -124;
 
 /** Every method but `close` rejects with UNAVAILABLE or MARSHALLING_ERROR. */
 export class ZooKeeperReader {
@@ -111,6 +112,8 @@ export class ZooKeeperReader {
     const [, , error] = [reply.int(), reply.long(), reply.int()];
     if (error === NO_NODE) return 'missing' as const;
     if (error === NO_AUTH) return 'unreadable' as const;
+    if (error === SESSION_REQUIRES_AUTH)
+      throw this.fail('it needs a login: add --auth USER:PASSWORD');
     if (error !== 0) throw this.fail(`it replied with error ${error}`);
     return reply;
   }

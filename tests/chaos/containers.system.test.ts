@@ -14,7 +14,7 @@ import type { InstanceOutput } from '#protocol/services/service-views.ts';
 import { pause, requestJson } from '../cluster/harness.ts';
 import { openDocker } from '../prerequisites/docker.ts';
 import { openSession } from '../zookeeper/session.ts';
-import { create, getData, sync } from '../zookeeper/wire/requests.ts';
+import { auth, create, getData, sync } from '../zookeeper/wire/requests.ts';
 import { agents, ContainerCluster, coords, masters } from './compose/cluster.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
@@ -82,17 +82,24 @@ describe('docker compose', () => {
     expect(submitted).toMatchObject({ status: 0, stdout: 'hi\n' });
   }, 30_000);
 
-  it('serves ZooKeeper clients on each coord', async () => {
+  it('serves ZooKeeper clients on each coord, once they have logged in', async () => {
+    const stranger = await openSession({ host: '127.0.0.1', port: cluster.zookeeperPorts[0]! });
+    expect((await stranger.request(getData('/'))).error).toBe(-124);
+    stranger.drop();
+
+    const secret = await cluster.service('coord-1').run('printenv MESOZOO_SYSTEM_SECRET');
     const sessions = await Promise.all(
       cluster.zookeeperPorts.map((port) => openSession({ host: '127.0.0.1', port })),
     );
+    for (const session of sessions)
+      await session.request(auth('digest', `system:${secret.trim()}`));
     const [first, second] = sessions;
     const created = await first!.request(create('/compose'));
     expect(created.error).toBe(0);
     await second!.request(sync('/compose'));
     expect((await second!.request(getData('/compose'))).error).toBe(0);
     for (const session of sessions) session.drop();
-  });
+  }, 60_000);
 
   it('requires a password from Mesos clients, and redirects them from each master to the leader', async () => {
     const headers = { Authorization: `Basic ${btoa(`client:${cluster.clientSecret}`)}` };

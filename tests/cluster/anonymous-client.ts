@@ -3,7 +3,7 @@
  * that a test can run it as another account. Argument: the cluster's port offset.
  */
 import { type ConnectionOptions, connect, type NatsError } from 'nats';
-import { getData, reconfig } from '../zookeeper/wire/requests.ts';
+import { getData, type Request, reconfig } from '../zookeeper/wire/requests.ts';
 import { ZooKeeperClient } from './zookeeper-client.ts';
 
 const offset = Number(process.argv[2]);
@@ -41,7 +41,11 @@ console.log(`scheduler API: ${await post(5050, '/api/v1/scheduler', subscription
 console.log(`operator API: ${await post(5050, '/api/v1', { type: 'GET_STATE' })}`);
 console.log(`agent API: ${await post(5051, '/api/v1', { type: 'GET_CONTAINERS' })}`);
 
-const zooKeeper = new ZooKeeperClient([{ host: '127.0.0.1', port: 2181 + offset }], 0, TIMEOUT_MS);
-console.log(`ZooKeeper read: ${(await zooKeeper.request(getData('/mesozoo/agents'))).error}`);
-console.log(`ZooKeeper reconfig: ${(await zooKeeper.request(reconfig({}))).error}`);
-zooKeeper.disconnect();
+/** A refusal closes the connection, so each request gets its own. */
+async function askZooKeeper(request: Request): Promise<number> {
+  const client = new ZooKeeperClient([{ host: '127.0.0.1', port: 2181 + offset }], 0, TIMEOUT_MS);
+  return (await client.request(request).finally(() => client.disconnect())).error;
+}
+
+console.log(`ZooKeeper read: ${await askZooKeeper(getData('/'))}`);
+console.log(`ZooKeeper reconfig: ${await askZooKeeper(reconfig({}))}`);

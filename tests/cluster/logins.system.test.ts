@@ -79,6 +79,7 @@ afterAll(async () => {
 
 it('every port requires credentials, and the account that started the cluster is logged in as local', async () => {
   expect(upOutput).toMatch('credentials are required, because the cluster was started without');
+  expect(upOutput).toMatch('ZooKeeper access: a login is required, except from root and the');
   expect(upOutput).not.toMatch('#login=');
   await expect(connect({ servers: natsUrl })).rejects.toThrow('Authorization');
   for (const port of [5050, 5150, 5051])
@@ -108,8 +109,8 @@ it.runIf(process.getuid?.() === 0)(
       'scheduler API: 401',
       'operator API: 401',
       'agent API: 401',
-      'ZooKeeper read: -102',
-      'ZooKeeper reconfig: -102',
+      'ZooKeeper read: -124',
+      'ZooKeeper reconfig: -124',
     ]);
     expect(JSON.parse((await mesozoo('ps', '--all', '--json')).stdout)).toEqual([]);
   },

@@ -1,4 +1,4 @@
-/** What an account without a login can do through ZooKeeper's port, with real processes. */
+/** What a client that is admitted without a login can do through ZooKeeper's port, with real processes. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';

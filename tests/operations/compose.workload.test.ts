@@ -37,6 +37,7 @@ async function openProject() {
   Object.assign(env, ports.environment, {
     HOME: join(directory, '.home'),
     COMPOSE_PROJECT_NAME: project,
+    MESOZOO_ZOOKEEPER_LOGIN: 'optional',
     MESOZOO_IMAGE: `mesozoo:${project}`,
     MESOZOO_NATS: servers.map((server) => `nats://client:${pass}@${server}`).join(),
   });

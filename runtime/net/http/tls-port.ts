@@ -1,8 +1,7 @@
 /** Serves TLS and plaintext on one HTTP port, and decides who may use plaintext. */
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
-import { isLoopback } from '#actors/shared/http/server.ts';
-import { getTcpEnds } from '../tcp-ends.ts';
+import { getTcpEnds, isFromThisHost } from '../tcp-ends.ts';
 import type { ConnectionLimiter } from './limits.ts';
 
 export interface Identity {
@@ -75,7 +74,7 @@ export function acceptTls(server: Server, tls: HttpTls, limiter?: ConnectionLimi
       .on('close', () => release(socket));
     socket.once('data', (first: Buffer) => {
       const isTls = first[0] === TLS_HANDSHAKE;
-      if (!isTls && tls.isRequired && !isFromThisHost(socket))
+      if (!isTls && tls.isRequired && !isFromThisHost(getTcpEnds(socket)))
         return void socket.setTimeout(TIMEOUT_MS, destroy).end(REFUSAL);
       socket.off('end', destroy).pause().unshift(first);
       if (!isTls) return serve(socket.resume());
@@ -93,10 +92,4 @@ export function acceptTls(server: Server, tls: HttpTls, limiter?: ConnectionLimi
 
 function formatEnds(socket: Socket): string {
   return Object.values(getTcpEnds(socket)).join();
-}
-
-/** A connection to one of the host's own addresses also goes through the loopback interface. */
-function isFromThisHost(socket: Socket): boolean {
-  const { peerAddress, ownAddress } = getTcpEnds(socket);
-  return isLoopback(peerAddress) || peerAddress === ownAddress;
 }

@@ -24,6 +24,7 @@ import { createWatchTable } from '../../znodes/sessions/watches.ts';
 import type { ClientApi, SessionEnd } from '../client-api.ts';
 import type { Quorum } from '../quorum.ts';
 import { type HttpEndpoints, handleHttp } from './admin/http.ts';
+import { findCommandRefusal } from './admin/private-commands.ts';
 import type { GatewaySettings, HttpSettings } from './config/settings.ts';
 import { ClientConnection } from './connection/connection.ts';
 import { ConnectionThrottle } from './connection/connection-throttle.ts';
@@ -216,7 +217,7 @@ export class Gateway implements ClientApi {
     commandUrl: string | undefined,
     metricsUrl: string,
   ): void {
-    const { http, log } = this.options;
+    const { http, log, settings } = this.options;
     if (http === undefined) return;
     const host = address ?? this.options.host;
     const endpoints: HttpEndpoints = {
@@ -233,7 +234,9 @@ export class Gateway implements ClientApi {
         (request, reply) => {
           if (PROBE_PATHS.includes(request.path))
             return answerProbe(request.path, this.options.probes(), reply);
-          const { pieces, ...head } = handleHttp(request, endpoints);
+          const findRefusal = (name: string) =>
+            findCommandRefusal(name, request.connection, settings);
+          const { pieces, ...head } = handleHttp(request, { ...endpoints, findRefusal });
           encodeText(pieces, this.options.quorum.scheduler, (body) => reply({ ...head, body }));
         },
         (reason) => log.warn('cannot serve admin or metrics endpoint', { host, port, reason }),
@@ -251,7 +254,7 @@ export class Gateway implements ClientApi {
       clock,
       log,
       watches: this.watches,
-      handleFourLetterWord: (word) => this.handleFourLetterWord(word),
+      handleFourLetterWord: (word) => this.handleFourLetterWord(word, tcp),
       onRequest: () => {
         this.received += 1;
         this.requestThrottler?.recordRequest();
@@ -322,8 +325,10 @@ export class Gateway implements ClientApi {
     });
   }
 
-  private handleFourLetterWord(word: string): TextPieces | undefined {
+  private handleFourLetterWord(word: string, { ends }: TcpConnection): TextPieces | undefined {
     if (!isFourLetterWord(word)) return undefined;
+    const refusal = findCommandRefusal(word, ends, this.options.settings);
+    if (refusal !== undefined) return [`${refusal}\n`];
     const { fourLetterWords } = this.options.settings;
     const answer = answerWord(word, fourLetterWords, this.report());
     if (word === 'srst' && fourLetterWords.includes(word)) this.resetStatistics();

@@ -176,6 +176,11 @@ export function adminStatus(name: string): 200 | 503 {
   return byName.get(name)?.isUnsupported === true ? 503 : 200;
 }
 
+/** Returns all names of a command. */
+export function listAdminAliases(name: string): readonly string[] {
+  return byName.get(name)?.names ?? [];
+}
+
 /** Runs a command. Failure is reported in the body's `error` field. */
 export function runAdminCommand(name: string, report: ServerReport): AdminBody {
   const command = byName.get(name);

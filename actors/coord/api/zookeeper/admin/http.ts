@@ -32,6 +32,8 @@ export interface HttpEndpoints {
   /** Served after the metrics of `report`. */
   readonly metrics?: () => readonly MetricFamily[];
   readonly reset: (counters: AdminReset) => void;
+  /** Returns why this client may not run the command, if so. */
+  readonly findRefusal?: (command: string) => string | undefined;
 }
 
 const HTML = 'text/html;charset=utf-8';
@@ -63,6 +65,9 @@ export function handleHttp(
   }
   if (name === '')
     return { status: 200, contentType: HTML, pieces: [renderIndex(commandUrl as string)] };
+  const error = endpoints.findRefusal?.(name);
+  if (error !== undefined)
+    return { status: 403, contentType: JSON_TYPE, pieces: formatJson({ command: name, error }) };
   const answer = runAdminCommand(name, report());
   const reset = adminReset(name);
   if (reset !== undefined && answer.error === null && method === 'GET') endpoints.reset(reset);

@@ -2,6 +2,7 @@
  * Settings of the ZooKeeper gateway. Each field names the zoo.cfg key that sets it (see
  * zoo-cfg.ts). As in ZooKeeper, a limit of 0 means unlimited.
  */
+import type { TcpEnds } from '#actors/ports/actor.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { type FourLetterWord, fourLetterWords } from '../four-letter-words/names.ts';
 import type { NameRules } from './kerberos-name.ts';
@@ -76,6 +77,11 @@ export interface GatewaySettings {
    * (api/access/system-paths.ts).
    */
   readonly isLocked?: () => boolean;
+  /**
+   * Whether a peer belongs to a local account that needs no login while `isLocked`. Absent if the
+   * operator has opened the port to everybody.
+   */
+  readonly isTrustedPeer?: ((ends: TcpEnds) => boolean) | undefined;
   /**
    * `readonlymode.enabled`: without a quorum, the coord serves reads to clients that accept
    * read-only mode.

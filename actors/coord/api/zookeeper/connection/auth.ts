@@ -1,6 +1,6 @@
 /** Authentication of a connection: by its address and certificate, and by `addauth`. */
 import { createHash } from 'node:crypto';
-import type { TcpConnection } from '#actors/ports/actor.ts';
+import type { TcpConnection, TcpEnds } from '#actors/ports/actor.ts';
 import type { Identity } from '#protocol/znodes/operations.ts';
 import { digestIdentity, superIdentity } from '../../access/identities.ts';
 import type { GatewaySettings } from '../config/settings.ts';
@@ -27,6 +27,11 @@ function certificateIdentities(
   if (subject === undefined) return [];
   const identity = { scheme: 'x509', id: subject };
   return subject === x509SuperUser ? [superIdentity, identity] : [identity];
+}
+
+/** Whether the peer's account needs no login. Asks the kernel, so callers keep the result. */
+export function isTrusted(ends: TcpEnds | undefined, { isTrustedPeer }: GatewaySettings): boolean {
+  return isTrustedPeer === undefined || (ends !== undefined && isTrustedPeer(ends));
 }
 
 /**

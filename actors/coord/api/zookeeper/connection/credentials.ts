@@ -14,6 +14,7 @@ import type { SaslExchange } from '../sasl/exchange.ts';
 import {
   authenticate,
   connectionIdentities,
+  isTrusted,
   satisfiesEnforcedAuth,
   WRONG_ENSEMBLE,
   withIdentities,
@@ -38,16 +39,23 @@ export class Credentials {
   /** The first login by the system secret, or by a user's mesozoo password. */
   private proof: Proof | undefined;
   private sasl: SaslExchange | undefined;
+  /** Decided once, because the kernel forgets the account of a peer that has closed. */
+  private readonly isTrusted: boolean;
 
   constructor(options: CredentialsOptions) {
     this.options = options;
     this.identities = connectionIdentities(options.tcp, options.settings);
+    this.isTrusted = isTrusted(options.tcp.ends, options.settings);
   }
 
-  /** Whom a new session counts against. Only a certificate is known before the session exists. */
+  /**
+   * Whom a new session counts against. Only a certificate is known before the session exists. Other
+   * accounts get sessions too, and must not use up the share of the trusted ones at their address.
+   */
   get holder(): SessionHolder {
     const { subject, remoteAddress } = this.options.tcp;
-    const name = `the ZooKeeper client ${subject ?? `at ${remoteAddress}`}`;
+    const origin = `${this.isTrusted ? '' : 'of another account '}at ${remoteAddress}`;
+    const name = `the ZooKeeper client ${subject ?? origin}`;
     const evidence = subject === undefined ? 'address' : 'login';
     return { name, allowance: 'share', canBeGranted: false, evidence };
   }
@@ -57,10 +65,17 @@ export class Credentials {
     // The secret has been rotated since this connection presented it.
     if (this.systemSecret !== undefined && isRetired(this.options.systemDigest, this.systemSecret))
       return false;
-    const { logins, settings } = this.options.quorum.access;
+    const { logins } = this.options.quorum.access;
     if (this.proof !== undefined && logins.isRevoked(this.proof)) return false;
-    if (settings.requiresLogin && !this.hasLogin) return false;
+    if (this.lacksLogin) return false;
     return satisfiesEnforcedAuth(this.identities, this.options.settings);
+  }
+
+  /** Whether the client needs a login, and has presented none. */
+  get lacksLogin(): boolean {
+    const { quorum, settings } = this.options;
+    if (quorum.access.settings.requiresLogin) return !this.hasLogin;
+    return !this.isTrusted && !this.hasLogin && settings.isLocked?.() === true;
   }
 
   /**

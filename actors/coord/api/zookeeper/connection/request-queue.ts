@@ -96,8 +96,7 @@ export class RequestQueue implements FrameConsumer {
     const type = frame.int();
     if (type === opcodes.auth) this.authenticate(xid, frame);
     else if (type === opcodes.sasl) this.answerSasl(xid, frame);
-    else if (!this.credentials.areSufficient)
-      this.rejectAndClose(xid, type, 'SESSION_REQUIRES_AUTH');
+    else if (!this.credentials.areSufficient) this.rejectUnauthenticated(xid, type);
     else if (this.connection.isReadOnly && needsQuorum(type))
       this.reject(xid, type, 'NOT_READ_ONLY');
     else if (type === opcodes.multi) this.runSteps(this.writeMulti(xid, frame));
@@ -213,6 +212,17 @@ export class RequestQueue implements FrameConsumer {
     const outcome = this.credentials.answerSasl(reader.copyBuffer());
     if ('refused' in outcome) this.rejectAndClose(xid, opcodes.sasl, outcome.refused);
     else this.reply(xid, opcodes.sasl, outcome);
+  }
+
+  private rejectUnauthenticated(xid: number, type: number): void {
+    // ZooKeeper's protocol carries only an error number, so the remedy appears only in our log.
+    if (this.credentials.lacksLogin)
+      this.options.log.info('client rejected', {
+        address: this.options.tcp.remoteAddress,
+        reason:
+          'it has no login: use "addauth digest USER:PASSWORD", or see --zookeeper-accounts and --zookeeper-login',
+      });
+    this.rejectAndClose(xid, type, 'SESSION_REQUIRES_AUTH');
   }
 
   /** Queues an error reply. */

@@ -123,6 +123,7 @@ export class GatewayWorld {
     peer.handlers = this.accept!({
       remoteAddress: '127.0.0.1',
       remotePort: 40_000,
+      ends: { peerAddress: '127.0.0.1', peerPort: 40_000, ownAddress: '127.0.0.1', ownPort: 2181 },
       isSecure: false,
       subject: undefined,
       waitingBytes: 0,
