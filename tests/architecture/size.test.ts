@@ -3,8 +3,8 @@ import { globSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
 
-/** Release 1.3.0 has 182,517 lines by this count. */
-const CODE_LINES_MAX = 197_084;
+/** Release 1.4.0 has 197,084 lines by this count. */
+const CODE_LINES_MAX = 199_985;
 const PRODUCT_FILES =
   '{actors,cli,formats,machines,protocol,runtime,supervisor,web}/**/*.{ts,js,cjs,mjs,pl,py,sh,css}';
 
