@@ -14,7 +14,8 @@ import { readSettings } from '../config/settings.ts';
 import { formatPath } from '../core/paths.ts';
 import { isAlive } from '../core/process-identity.ts';
 import { isAgentOnly, readEnrollment } from '../hosts/model/enrollment.ts';
-import { describeMultiHostRisk, findNatsServer, probeNatsServer } from '../nats/nats-server.ts';
+import { describeMultiHostRisk, findNatsServer } from '../nats/nats-server.ts';
+import { findRunningNatsServer } from '../nats/running-server.ts';
 import { checkDisks } from './disk-checks.ts';
 import { collectFindings, error, type Finding, ok, type Verdicts, warning } from './finding.ts';
 import { checkPorts } from './port-checks.ts';
@@ -58,9 +59,7 @@ function* checkVersions(data: DataDirectory): Verdicts {
   const enrollment = readEnrollment(data);
   // The rest concerns only a host that runs NATS in a cluster which a second host has joined.
   if (!enrollment?.servers.length || isAgentOnly(enrollment)) return;
-  // The running server may be older than the installed one.
-  const running = findChildren(data).find(({ name }) => name === 'nats');
-  const server = (running && probeNatsServer(`/proc/${running.pid}/exe`)) ?? installed;
+  const server = findRunningNatsServer(data) ?? installed;
   const risk = server && describeMultiHostRisk(server);
   if (risk !== undefined) yield warning(risk);
 }

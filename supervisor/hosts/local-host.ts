@@ -15,7 +15,8 @@ import type { UpOptions } from '../config/options.ts';
 import type { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { LoginManager } from '../logins/login-manager.ts';
-import type { NatsServer } from '../nats/nats-server.ts';
+import { ensureMultiHostNatsServer, type NatsServer } from '../nats/nats-server.ts';
+import { findRunningNatsServer } from '../nats/running-server.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
 import { AddressMonitor } from './address-monitor.ts';
 import { CertificateRenewer } from './certificates.ts';
@@ -58,7 +59,6 @@ export type PreparedRole =
   | {
       readonly kind: 'ownNats';
       readonly secrets: Secrets;
-      readonly server: NatsServer;
       readonly logins: LoginManager;
     }
   | { readonly kind: 'externalNats'; readonly secrets: Secrets }
@@ -98,6 +98,7 @@ export class LocalHost {
   private certificates: CertificateRenewer | undefined;
   private addresses: AddressMonitor | undefined;
   private routes: RouteManager | undefined;
+  private multiHostNatsServer: Promise<NatsServer> | undefined;
   private joinClient: Promise<JoinApiClient> | undefined;
   private standalone: Reconciler | undefined;
   private statusWatcher: Promise<StatusWatcher> | undefined;
@@ -227,7 +228,7 @@ export class LocalHost {
       enrollment: () => this.enrollment,
       hasController: () => this.controller !== undefined,
       loadController: controller,
-      requireOwnServer: () => this.requireOwnNats().server,
+      prepareServer: () => this.prepareNatsServer(),
     });
   }
 
@@ -289,6 +290,17 @@ export class LocalHost {
       'MISSING_PROGRAM',
       'a multi-host cluster requires a locally installed nats-server that "mesozoo up" runs; --nats is not supported',
     );
+  }
+
+  /** The first routes restart nats-server. After them, the running one stays. */
+  private async prepareNatsServer(): Promise<NatsServer> {
+    this.requireOwnNats();
+    const running = this.routes && findRunningNatsServer(this.data);
+    if (running !== undefined) return running;
+    this.multiHostNatsServer ??= ensureMultiHostNatsServer((step) =>
+      this.reporter.progress(`${step} …`),
+    );
+    return this.multiHostNatsServer;
   }
 
   private async loadController(tree: TreeSession): Promise<HostController> {

@@ -20,8 +20,11 @@ export interface HostRequestDeps {
   enrollment(): Enrollment | undefined;
   hasController(): boolean;
   loadController(): Promise<HostController>;
-  /** Throws MISSING_PROGRAM with an external NATS server. */
-  requireOwnServer(): NatsServer;
+  /**
+   * Resolves with the nats-server that will route to an invited host. Rejects with MISSING_PROGRAM
+   * with an external one.
+   */
+  prepareServer(): Promise<NatsServer>;
 }
 
 export function serveHostRequests(deps: HostRequestDeps): void {
@@ -43,7 +46,7 @@ async function handleRequest(deps: HostRequestDeps, { payload, reply }: Delivery
   };
   if (reply === undefined || isForAnotherHost(deps.enrollment(), request.address)) return;
   try {
-    const server = name === 'invite' ? deps.requireOwnServer() : undefined;
+    const server = name === 'invite' ? await deps.prepareServer() : undefined;
     const isAlone = name === 'list' && !deps.hasController();
     const result = isAlone ? EMPTY_HOST_LIST : await (await deps.loadController())[name](request);
     const warning = server && describeMultiHostRisk(server);

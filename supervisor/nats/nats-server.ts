@@ -54,6 +54,14 @@ export async function ensureCurrentNatsServer(progress: Progress): Promise<NatsS
   return present && !hasReloadFaults(present) ? present : install([release], progress);
 }
 
+/**
+ * For a server with routes to other hosts. A host that cannot download the release must still
+ * start, so it then gets the server of `ensureNatsServer`, and `describeMultiHostRisk` applies.
+ */
+export function ensureMultiHostNatsServer(progress: Progress): Promise<NatsServer> {
+  return ensureCurrentNatsServer(progress).catch(() => ensureNatsServer(progress));
+}
+
 /** Prefers the one on the PATH, unless only our own is free of the reload faults. */
 export function findNatsServer(): NatsServer | undefined {
   const servers = [...new Set([which('nats-server') ?? ownPath, ownPath])].flatMap(

@@ -7,7 +7,12 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { acceptsConnections } from '#runtime/basics/accepts-connections.ts';
 import type { Child } from '../children/child.ts';
 import type { NatsConfiguration, NatsSection } from './configuration.ts';
-import { buildNatsServerCommand, hasReloadFaults, type NatsServer } from './nats-server.ts';
+import {
+  buildNatsServerCommand,
+  findNatsServer,
+  hasReloadFaults,
+  type NatsServer,
+} from './nats-server.ts';
 
 const POLL_MS = 20;
 /**
@@ -28,6 +33,7 @@ export interface NatsServersDeps {
 
 export class NatsServers {
   private readonly deps: NatsServersDeps;
+  private server: NatsServer;
   private readonly inner: Child;
   private outer: Child | undefined;
   /** nats-server opens its route port only at startup, so the first routes require a restart. */
@@ -42,11 +48,12 @@ export class NatsServers {
 
   constructor(deps: NatsServersDeps) {
     this.deps = deps;
-    const { server, configuration, port } = deps;
+    this.server = deps.server;
+    const { configuration, port } = deps;
     this.inner = deps.addChild('nats', () => {
       configuration.write();
       this.innerHasRoutes = configuration.outer !== undefined;
-      return buildNatsServerCommand(server, configuration.path, port);
+      return buildNatsServerCommand(this.server, configuration.path, port);
     });
     this.addOuter();
   }
@@ -69,14 +76,14 @@ export class NatsServers {
   }
 
   private async applyConfiguration(): Promise<void> {
-    const { configuration, server, isRunning } = this.deps;
+    const { configuration, isRunning } = this.deps;
     for (const [name, section] of this.pendingSections) configuration.set(name, section);
     this.pendingSections.clear();
     if (configuration.revision === this.appliedRevision) return;
     // If a write below fails, the files may match no revision, so the next call must not be
     // skipped.
     this.appliedRevision = undefined;
-    if (isRunning() && this.outer !== undefined && hasReloadFaults(server))
+    if (isRunning() && this.outer !== undefined && hasReloadFaults(this.server))
       await this.endRevokedSubscriptions();
     configuration.write();
     this.appliedRevision = configuration.revision;
@@ -84,7 +91,11 @@ export class NatsServers {
     // the cluster starts the outer one with its other children.
     if (!isRunning()) return void this.addOuter();
     const needsRestart = configuration.outer !== undefined && !this.innerHasRoutes;
-    if (needsRestart) await this.restart(this.inner);
+    if (needsRestart) {
+      // The invitation that led to these routes has downloaded a better server, if it could.
+      if (hasReloadFaults(this.server)) this.server = findNatsServer() ?? this.server;
+      await this.restart(this.inner);
+    }
     const added = isRunning() ? this.addOuter() : undefined;
     added?.start();
     // A server that has just started gets no reload. All its clients are subscribing now, and
@@ -130,10 +141,10 @@ export class NatsServers {
   }
 
   private addOuter(): Child | undefined {
-    const { server, configuration, addChild } = this.deps;
+    const { configuration, addChild } = this.deps;
     const { outer } = configuration;
     if (outer === undefined || this.outer !== undefined) return undefined;
-    this.outer = addChild('nats-outer', () => [server.path, '-c', outer.path]);
+    this.outer = addChild('nats-outer', () => [this.server.path, '-c', outer.path]);
     return this.outer;
   }
 }

@@ -5,8 +5,13 @@ import { acceptsConnections } from '#runtime/basics/accepts-connections.ts';
 import { raisePriority } from '#runtime/basics/cpu-priority.ts';
 import { applySecretOverrides } from '../config/data-directory.ts';
 import { buildKeyringEnv } from '../config/keyring.ts';
+import { readEnrollment } from '../hosts/model/enrollment.ts';
 import { LoginManager, openEarlySocket } from '../logins/login-manager.ts';
-import { assertPortFree, ensureNatsServer } from '../nats/nats-server.ts';
+import {
+  assertPortFree,
+  ensureMultiHostNatsServer,
+  ensureNatsServer,
+} from '../nats/nats-server.ts';
 import { buildServersSection, openServerLogins } from '../nats/server-logins.ts';
 import { ClusterConnection } from './connection.ts';
 import {
@@ -33,7 +38,10 @@ export async function startWithOwnNats(context: StartContext): Promise<StartedHo
   const record = data.openCluster(coords);
   const secrets = applySecretOverrides(data.loadSecrets());
   await cleanUpPreviousRun(context);
-  const server = await ensureNatsServer((step) => reporter.progress(`${step} …`));
+  // A handover adopts the running nats-server, so a download would not replace it.
+  const isMultiHost = !isHandover && readEnrollment(data) !== undefined;
+  const ensure = isMultiHost ? ensureMultiHostNatsServer : ensureNatsServer;
+  const server = await ensure((step) => reporter.progress(`${step} …`));
   stopping.throwIfAborted();
   // Only now, because the package manager that fetches nats-server would inherit the priority.
   raisePriority();
@@ -53,7 +61,7 @@ export async function startWithOwnNats(context: StartContext): Promise<StartedHo
   const logins = new LoginManager({ data, cluster, secrets, reporter, anonymous });
   open.logins = logins;
   await logins.open(socket);
-  const role = { kind: 'ownNats', secrets, server, logins } as const;
+  const role = { kind: 'ownNats', secrets, logins } as const;
   await startChildren(context, cluster, role);
 
   // A first connection gives up after a few seconds, which nats-server may need on a busy host.
