@@ -83,19 +83,22 @@ describe('inspection over NATS', () => {
   it('one request reaches every process, and each sends initial snapshots', async () => {
     const [master, agent] = [await processOf('master'), await processOf('agent')];
     const doors = [master.door('master.1'), agent.door('attempt.hello-x.abc.1')];
-    const { listener, heard, inShort } = await listen();
+    const { listener, inShort } = await listen();
+    // A connection that a busy host interrupts repeats the initial snapshots.
+    const listDistinct = () => [...new Set(inShort())].sort();
     listener.watch([{ detail: 'full' }]);
-    await until(() => heard.length === 2);
+    await expect.poll(listDistinct).toHaveLength(2);
     for (const door of doors) door.send({ type: 'OPENED' });
-    await until(() => heard.length === 6);
-    expect(inShort().sort()).toEqual([
-      'agent-1 actor attempt.hello-x.abc.1 "closed"',
-      'agent-1 event attempt.hello-x.abc.1 OPENED',
-      'agent-1 snapshot attempt.hello-x.abc.1 {"open":"ajar"}',
-      'master-1 actor master.1 "closed"',
-      'master-1 event master.1 OPENED',
-      'master-1 snapshot master.1 {"open":"ajar"}',
-    ]);
+    await expect
+      .poll(listDistinct)
+      .toEqual([
+        'agent-1 actor attempt.hello-x.abc.1 "closed"',
+        'agent-1 event attempt.hello-x.abc.1 OPENED',
+        'agent-1 snapshot attempt.hello-x.abc.1 {"open":"ajar"}',
+        'master-1 actor master.1 "closed"',
+        'master-1 event master.1 OPENED',
+        'master-1 snapshot master.1 {"open":"ajar"}',
+      ]);
   });
 
   it('continues after the server was killed and restarted', async () => {

@@ -233,7 +233,8 @@ test("a framework can neither use nor undo another user's reservations and volum
 
 test('adding the first user restricts the existing task znodes, even across a failover', () => {
   const users = new MultiUserCluster({ masters: 2 }, (alone) => {
-    const personal = { env: { KEY: SECRET } };
+    // Variables are stored encrypted, so only other fields show whether a znode is open.
+    const personal = { labels: { note: SECRET } };
     alone.submit('local', personal);
     alone.submit('local', { ...personal, command: 'true' });
     alone.do('local', 'cron.add', { schedule: '@yearly', task: request(personal) });
