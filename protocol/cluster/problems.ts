@@ -78,7 +78,7 @@ export interface Problem {
   readonly sinceMs?: number | undefined;
   /** The wall time until which an operator has muted the problem. */
   readonly mutedUntilMs?: number | undefined;
-  /** The user whose object this is. */
+  /** The user whose object this is. Unless that is an operator, the problem is only a warning. */
   readonly owner?: string | undefined;
   /** For a service: the host, volume or other service that it waits for, as an `object`. */
   readonly cause?: string | undefined;

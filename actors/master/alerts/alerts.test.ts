@@ -49,7 +49,7 @@ class Fixture {
   elect(secret = 'system:secret'): void {
     this.clock.clear();
     this.effects = [];
-    this.registry = new ProblemRegistry();
+    this.registry = new ProblemRegistry(() => false);
     this.registry.add(() => this.present);
     this.alerts = new Alerts({
       clock: this.clock,
@@ -135,6 +135,13 @@ describe('the webhook', () => {
       'The mesozoo cluster mz is healthy. Open problems: 0.\nResolved: DISK_FILLING a',
     ]);
     expect(Object.keys(world.tree.content).join()).not.toContain('problems/');
+  });
+
+  test("gets an ordinary user's failing service, which leaves the cluster healthy", () => {
+    world.run(60, [disk('service/web', { code: 'SERVICE_DEGRADED', owner: 'ada' })]);
+    expect(world.posts).toMatchObject([
+      { status: 'healthy', text: expect.stringContaining('SERVICE_DEGRADED (warning)') },
+    ]);
   });
 
   test('gets a higher severity once', () => {

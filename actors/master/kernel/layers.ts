@@ -132,7 +132,7 @@ export function createBaseLayer(deps: KernelDeps) {
   const trustedClock = getTrustedClock(ports);
   const users = new UserStore({ clock, trustedClock, random, digest, localAccount });
   const { getHolder } = users;
-  const problems = new ProblemRegistry();
+  const problems = new ProblemRegistry((user) => users.may(user, 'operate'));
   return {
     clock,
     trustedClock,

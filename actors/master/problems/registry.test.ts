@@ -11,7 +11,7 @@ const base: Problem = {
 };
 
 function list(...problems: Partial<Problem>[]): Problem[] {
-  const registry = new ProblemRegistry();
+  const registry = new ProblemRegistry((user) => user === 'oli');
   registry.add(() => problems.map((one) => ({ ...base, ...one })));
   return registry.list();
 }
@@ -20,6 +20,14 @@ test('findings about one object are one problem, which is as severe as the worst
   expect(list({ object: 'b' }, {}, {}, { message: 'two', severity: 'degraded' })).toEqual([
     { ...base, severity: 'degraded', message: 'two; one' },
     { ...base, object: 'b' },
+  ]);
+});
+
+test("an ordinary user's object is only a warning, and an operator's degrades the cluster", () => {
+  const failing = (owner: string) => ({ severity: 'degraded', owner, object: owner }) as const;
+  expect(list(failing('ada'), failing('oli'))).toMatchObject([
+    { owner: 'oli', severity: 'degraded' },
+    { owner: 'ada', severity: 'warning' },
   ]);
 });
 

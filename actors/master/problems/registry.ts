@@ -16,6 +16,11 @@ export class ProblemRegistry implements ProblemSources {
   /** Adds what no source knows: since when a problem is listed, and whether it is muted. */
   annotate: (problem: Problem) => Problem = (problem) => problem;
   private readonly sources: ProblemSource[] = [];
+  private readonly isOperator: (user: string) => boolean;
+
+  constructor(isOperator: (user: string) => boolean) {
+    this.isOperator = isOperator;
+  }
 
   add(source: ProblemSource): void {
     this.sources.push(source);
@@ -23,7 +28,9 @@ export class ProblemRegistry implements ProblemSources {
 
   /** Returns one problem for each code and object, the most severe first, without a bound. */
   listAll(): Problem[] {
-    const found = this.sources.flatMap((source) => [...source()]).sort(compareSeverity);
+    const found = this.sources
+      .flatMap((source) => Array.from(source(), (problem) => this.limitSeverity(problem)))
+      .sort(compareSeverity);
     return Array.from(Map.groupBy(found, getProblemKey).values(), merge);
   }
 
@@ -35,6 +42,16 @@ export class ProblemRegistry implements ProblemSources {
     return [...Map.groupBy(this.listAll().map(this.annotate), ({ code }) => code).values()]
       .flatMap(truncate)
       .sort(compareSeverity);
+  }
+
+  /**
+   * A user can make their own service or domain fail, which must not degrade the cluster for
+   * everybody. If a host is the cause, that has a problem of its own.
+   */
+  private limitSeverity(problem: Problem): Problem {
+    const { owner, severity } = problem;
+    if (severity === 'warning' || owner === undefined || this.isOperator(owner)) return problem;
+    return { ...problem, severity: 'warning' };
   }
 }
 
