@@ -19,10 +19,10 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-function readConfig(text: string) {
+function readConfig(text: string, hasExternalNats = false) {
   const path = join(directory, 'zoo.cfg');
   writeFileSync(path, text);
-  return readZooCfgFile(path);
+  return readZooCfgFile(path, hasExternalNats);
 }
 
 it('a key without effect is reported with its line and a suggestion', () => {
@@ -111,11 +111,27 @@ describe('the client address', () => {
   });
 });
 
+const TLS = 'secureClientPort=3100\nssl.keyStore.location=/nowhere.jks';
+
 it('an unreadable key store is reported before anything starts', () => {
-  expect(() => readConfig('secureClientPort=3100\nssl.keyStore.location=/nowhere.jks')).toThrow(
-    /^zoo.cfg: ssl.keyStore.location: .*nowhere.jks/,
-  );
+  for (const port of ['clientPort=3000', 'server.1=a:1:2;3000'])
+    expect(() => readConfig(`${port}\n${TLS}`)).toThrow(
+      /^zoo.cfg: ssl.keyStore.location: .*nowhere.jks/,
+    );
 });
+
+it('a file that admits only TLS clients is refused, because the plaintext port would open', () => {
+  expect(() => readConfig(TLS)).toThrow('secureClientPort without clientPort');
+});
+
+it.each(['sslQuorum', 'quorum.auth.serverRequireSasl', 'quorum.auth.learnerRequireSasl'])(
+  '%s is refused only on an external NATS server, which may not obey it',
+  (key) => {
+    expect(() => readConfig(`${key}=true`, true)).toThrow(`line 1: ${key}: the coords talk`);
+    expect(readConfig(`${key}=false`, true).warnings).toHaveLength(1);
+    expect(readConfig(`${key}=true`).warnings).toHaveLength(1);
+  },
+);
 
 it('a JAAS file without users is reported before anything starts', () => {
   const jaas = join(directory, 'jaas.conf');

@@ -28,16 +28,28 @@ export interface ZooCfgFile {
 
 /**
  * Throws BAD_ARGUMENT if the file, or a file that it refers to, is unreadable or has an invalid
- * value.
+ * value, or if the file has a restriction that cannot be obeyed.
  */
-export function readZooCfgFile(path: string): ZooCfgFile {
+export function readZooCfgFile(path: string, hasExternalNats = false): ZooCfgFile {
   let text: string;
   try {
     text = readFileSync(path, 'utf8');
   } catch (cause) {
     throw new MesozooError('BAD_ARGUMENT', `--zoo-cfg: ${(cause as Error).message}`, { cause });
   }
-  const { settings, ignored, servers } = parseZooCfg(text);
+  const { settings, ignored, servers, quorumRestriction } = parseZooCfg(text);
+  // Our own NATS requires logins of the coords, and TLS between hosts.
+  if (quorumRestriction !== undefined && hasExternalNats)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `zoo.cfg: line ${quorumRestriction.line}: ${quorumRestriction.key}: the coords talk through the server of --nats; require TLS and credentials there, and remove this line`,
+    );
+  const hasClientPort = [settings, ...servers].some(({ clientPort }) => clientPort);
+  if (settings.secure?.port !== undefined && !hasClientPort)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `zoo.cfg: secureClientPort without clientPort admits only TLS clients, but a coord always has a plaintext port; add clientPort=${firstPorts.client} to accept that. It is on loopback unless you set clientPortAddress`,
+    );
   // Each coord loads these files itself. They are loaded here only to report errors before anything
   // starts.
   if (settings.secure !== undefined) buildTlsServerOptions(settings.secure);

@@ -71,7 +71,8 @@ export interface StartedHost {
 /** Reads the file of `--zoo-cfg`, if there is one. Throws BAD_ARGUMENT. */
 export function readZooCfg({ plan, reporter }: StartContext): ZooCfgFile | undefined {
   const path = plan.options.zooCfg;
-  const zooCfg = path === undefined ? undefined : readZooCfgFile(path);
+  const hasExternalNats = plan.role.kind === 'externalNats';
+  const zooCfg = path === undefined ? undefined : readZooCfgFile(path, hasExternalNats);
   for (const warning of zooCfg?.warnings ?? []) reporter.progress(warning);
   return zooCfg;
 }

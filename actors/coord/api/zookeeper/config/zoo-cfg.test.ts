@@ -249,6 +249,38 @@ describe('a zoo.cfg', () => {
     );
   });
 
+  const TLS = 'client.portUnification=true\nssl.keyStore.location=/k.pem';
+  const METRICS = 'metricsProvider.className=PrometheusMetricsProvider';
+
+  it.each([
+    ['admin.needClientAuth=true', ''],
+    ['admin.forceHttps=TRUE', ''],
+    ['metricsProvider.httpsPort=7443', METRICS],
+    ['ssl.authProvider=mine', TLS],
+    ['ssl.context.supplier.class=a.Supplier', TLS],
+    ['ssl.trustManager=a.Manager', TLS],
+    ['authProvider.1=com.example.DigestAuthenticationProvider', ''],
+  ])('with the restriction %s, which cannot be obeyed, is rejected', (line, rest) => {
+    for (const prefix of ['', 'zookeeper.'])
+      expect(() => parseZooCfg(`${prefix}${line}\n${rest}`)).toThrow(
+        `zoo.cfg: line 1: ${line.split('=')[0]}: `,
+      );
+  });
+
+  it.each([
+    'admin.needClientAuth=false',
+    'admin.forceHttps=true\nadmin.forceHttps=false',
+    'admin.needClientAuth=true\nadmin.forceHttps=true\nadmin.enableServer=false',
+    'admin.portUnification=true',
+    'metricsProvider.httpsPort=7443',
+    `metricsProvider.httpsPort=7443\nmetricsProvider.httpPort=7000\n${METRICS}`,
+    'ssl.authProvider=mine',
+    `ssl.authProvider=x509\nssl.context.supplier.class=\n${TLS}`,
+    'authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider',
+  ])('that keeps no client out is accepted: %j', (text) => {
+    expect(parseZooCfg(text).ignored[0]).toMatchObject({ line: 1, kind: 'unsupported' });
+  });
+
   it('reveals no secret when it is rejected', () => {
     const text = 'DigestAuthenticationProvider.superDigest=admin:secret';
     expect(() => parseZooCfg(text)).toThrow(/superDigest/);

@@ -12,6 +12,7 @@ import {
 } from './settings.ts';
 import { parseAdmin, parseMetrics } from './zoo-cfg-http.ts';
 import { explainUnsupported, unsupportedKeys } from './zoo-cfg-keys.ts';
+import { findQuorumRestriction, refuseRestrictions } from './zoo-cfg-restrictions.ts';
 import { parseAuthentication } from './zoo-cfg-security.ts';
 import { parseServer, type ZooCfgServer } from './zoo-cfg-server.ts';
 import { parseTls } from './zoo-cfg-tls.ts';
@@ -38,6 +39,8 @@ export interface ZooCfg {
   readonly settings: GatewaySettings;
   readonly ignored: readonly IgnoredKey[];
   readonly servers: readonly ZooCfgServer[];
+  /** A line that requires TLS or a login between the members, which is up to NATS here. */
+  readonly quorumRestriction: Property | undefined;
 }
 
 /** All keys in ZooKeeper's admin guide, supported or not. */
@@ -50,11 +53,12 @@ const serverKey = /^server\.(\d+)$/;
 const superUserKey = /^superUser(\..+)?$/;
 
 /**
- * Throws BAD_ARGUMENT with key and line for an invalid value. Keys may have the `zookeeper.` prefix
- * of Java's system properties.
+ * Throws BAD_ARGUMENT with key and line for an invalid value, or a restriction that cannot be
+ * obeyed. Keys may have the `zookeeper.` prefix of Java's system properties.
  */
 export function parseZooCfg(text: string): ZooCfg {
   const properties = new Map<SupportedKey, Property>();
+  const others = new Map<string, Property>();
   const ignored: IgnoredKey[] = [];
   const servers = new Map<number, ZooCfgServer>();
   const saslSuperUsers: string[] = [];
@@ -79,11 +83,18 @@ export function parseZooCfg(text: string): ZooCfg {
       const kind = unsupported === undefined ? 'unknown' : 'unsupported';
       const reason = unsupported ?? 'ZooKeeper has no such key';
       ignored.push({ key, line: property.line, kind, reason });
+      others.set(key, property);
     }
   }
   const values = new ZooCfgValues(properties);
   const settings = parseSettings(values, saslSuperUsers, ignored);
-  return { settings, ignored, servers: [...servers.values()].sort((a, b) => a.id - b.id) };
+  refuseRestrictions(others, settings, properties.has('metricsProvider.httpPort'));
+  return {
+    settings,
+    ignored,
+    servers: [...servers.values()].sort((a, b) => a.id - b.id),
+    quorumRestriction: findQuorumRestriction(others),
+  };
 }
 
 function parseSettings(
