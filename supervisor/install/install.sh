@@ -84,7 +84,7 @@ fetch_from() {
   case ${status:-} in
     used) fail "this join token has already been used: each is valid for one host. Get a new one with \"mesozoo host invite\"." ;;
     expired) fail "this join token has expired: each is valid for one hour. Get a new one with \"mesozoo host invite\"." ;;
-    unknown) fail "this join token is unknown to the cluster: it was used, or is more than an hour old. Get a new one with \"mesozoo host invite\"." ;;
+    unknown) fail "this join token is unknown to the cluster: it was used, is more than an hour old, or was revoked by a rotation of the secrets. Get a new one with \"mesozoo host invite\"." ;;
     ok)
       while [ "$have" -lt "$2" ]; do
         chunk=$(($2 - have < 524288 ? $2 - have : 524288))

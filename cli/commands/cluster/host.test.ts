@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { HostView } from '#protocol/cluster/host-api.ts';
+import { FakeCluster } from '../../testing/fake-cluster.ts';
 import { findHostWarnings } from './host.ts';
 
 const host = (name: string, coords: number[], masters: number): HostView => ({
@@ -22,3 +23,27 @@ test('warns about a host that is a single point of failure, once coords or maste
   expect(warnings(reduced, b, c)).toEqual([expect.stringMatching(/^Without first no master/)]);
   expect(warnings(reduced, b, { ...c, masters: 1 })).toEqual([]);
 });
+
+test.each([
+  [['retiring', 'complete'], false],
+  [['prepared'], true],
+] as const)(
+  'a join token is requested after the phases %j of a rotation',
+  async (phases, isDoomed) => {
+    const cluster = new FakeCluster();
+    const remaining = [...phases];
+    cluster.replies['host.list'] = () => ({
+      hosts: [],
+      invitations: 0,
+      rotation: { phase: remaining.shift()!, waitingFor: [], stale: [] },
+    });
+    cluster.replies['host.invite'] = () => ({
+      command: `${remaining.length} phases left`,
+      token: 'token',
+      expiresAtMs: 1,
+    });
+    const { stdout, stderr } = await cluster.run('host', 'invite');
+    expect(stdout).toBe('0 phases left\n');
+    expect(stderr.includes('will revoke this join token')).toBe(isDoomed);
+  },
+);

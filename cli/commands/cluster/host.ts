@@ -1,5 +1,6 @@
 /** `mesozoo host ls|invite`: lists the hosts, and creates a join command for a new one. */
 
+import { setTimeout as pause } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { HostReplies, HostView } from '#protocol/cluster/host-api.ts';
@@ -15,6 +16,9 @@ import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { listResourceColumns } from '../../format/agent-columns.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
+
+const ROTATION_POLL_MS = 300;
+const ROTATION_POLLS_MAX = 100;
 
 const TRUST_PRICE = `Root on a host that is trusted with its accounts, and the account that runs mesozoo there, can act as any ordinary user
 on all hosts. Operators, users with "docker", system accounts and the cluster's own account get no login there.`;
@@ -69,6 +73,7 @@ Examples:
       if (host !== undefined) return changeTrust(context, host, trustAccounts);
       if (trustAccounts === false)
         throw new MesozooError('BAD_ARGUMENT', '--no-trust-accounts needs --host NAME');
+      await waitForRunningRotation(context);
       const reply = await connection.call(
         'host.invite',
         { coord, master, address, ...(trustAccounts && { trustAccounts }) },
@@ -89,6 +94,22 @@ Examples:
       return exitCodes.ok;
     }),
   );
+}
+
+/**
+ * The end of a rotation revokes all join tokens, and one runs in the background after a trusted host
+ * has left, just when its replacement is invited. The wait is limited, because a host that is down
+ * holds a rotation up.
+ */
+async function waitForRunningRotation(context: Context): Promise<void> {
+  for (let polls = 0; ; polls++) {
+    const { rotation } = await listHosts(context, polls === 0 ? {} : PATIENTLY);
+    if (rotation === undefined || rotation.phase === 'complete') return;
+    if (rotation.phase === 'prepared' || polls === ROTATION_POLLS_MAX) break;
+    if (polls === 0) context.report('Waiting for the rotation of the secrets to end.');
+    await pause(ROTATION_POLL_MS);
+  }
+  context.report('A rotation of the secrets is unfinished. Its end will revoke this join token.');
 }
 
 async function changeTrust(context: Context, name: string, trustAccounts: boolean | undefined) {

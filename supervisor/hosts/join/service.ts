@@ -43,6 +43,7 @@ import {
   isReachable,
 } from '../registry/decommission.ts';
 import type { HostRegistryStore, VersionedRegistry } from '../registry/store.ts';
+import { hasRotatedSince } from '../rotation/progress.ts';
 import { getKeyringOfHost, type Rotator } from '../rotation/rotator.ts';
 import {
   buildProofPayload,
@@ -136,6 +137,7 @@ export class JoinService {
     host: string,
   ): Promise<HostReplies['invite']> {
     const { store, applyRegistry } = this.deps;
+    const before = await store.read();
     const secret = randomBytes(16).toString('base64url');
     const port = getHostPorts(localServer).join;
     const token = formatJoinToken({ secret, key: fingerprintServer(localServer), host, port });
@@ -158,9 +160,15 @@ export class JoinService {
     const hasInvitation = ({ invitations }: HostRegistry) =>
       invitations.some(({ id }) => id === invitation.id);
     await applyRegistry(
-      await store.update((registry) =>
-        hasInvitation(registry) ? registry : addInvitation(registry, invitation, nowMs),
-      ),
+      await store.update((registry) => {
+        // The caller may have logged in with a secret that is refused by now.
+        if (hasRotatedSince(before, registry))
+          throw new MesozooError(
+            'BAD_REQUEST',
+            'no join token was issued, because the secrets were rotated meanwhile: repeat the command',
+          );
+        return hasInvitation(registry) ? registry : addInvitation(registry, invitation, nowMs);
+      }),
     );
     return { command, token, expiresAtMs };
   }

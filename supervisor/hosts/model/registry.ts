@@ -209,7 +209,7 @@ function assertNoUpgrade({ rollout }: HostRegistry): void {
 }
 
 const refusals = {
-  unknown: 'the join token is unknown to the cluster',
+  unknown: 'the join token is unknown to the cluster, or a rotation of the secrets has revoked it',
   used: 'another host has already used this join token',
   expired: "the join token has expired (it is valid for one hour, by the cluster's clock)",
 } as const;

@@ -7,7 +7,12 @@ import {
   registrySchema,
 } from '../model/registry.ts';
 import { buildAgentHostsSection } from '../nats-sections.ts';
-import { recordProgress, removeHostAndRotate, sendRotationEvent } from './progress.ts';
+import {
+  hasRotatedSince,
+  recordProgress,
+  removeHostAndRotate,
+  sendRotationEvent,
+} from './progress.ts';
 
 const ALL = ['a', 'b', 'worker'];
 const common = {
@@ -76,6 +81,33 @@ test.each([0, 1, 2])(
     });
   },
 );
+
+test.each([0, 1, 2])(
+  'a join token that is issued after %i phases ends with the rotation',
+  (count) => {
+    let registry = request(idle);
+    for (let phase = 0; phase < count; phase++) registry = apply(registry);
+    const used = { ...idle.invitations[0]!, id: 'used', isUsed: true };
+    registry = { ...registry, invitations: [...idle.invitations, used] };
+    for (let phase = count; phase < 3; phase++) registry = apply(registry);
+    expect([getStep(registry), registry.invitations]).toEqual(['complete 1', [used]]);
+  },
+);
+
+test('a host that catches up with a complete rotation revokes no later join token', () => {
+  let registry = request(idle);
+  for (let phase = 0; phase < 3; phase++) registry = apply(registry, ['a', 'b'], ['worker']);
+  const { invitations } = idle;
+  expect(apply({ ...registry, invitations }, ['worker']).invitations).toEqual(invitations);
+});
+
+test('a request for a join token can tell that a rotation has ended while it was handled', () => {
+  const retiring = apply(apply(request(idle)));
+  const complete = apply(retiring);
+  const starts = [idle, retiring, complete];
+  expect(starts.map((start) => hasRotatedSince(start, complete))).toEqual([true, true, false]);
+  expect(hasRotatedSince(idle, retiring)).toBe(false);
+});
 
 test('a prepared rotation waits for the next request', () => {
   const prepared = apply(request(idle, { isHeld: true }));

@@ -38,12 +38,20 @@ export function sendRotationEvent(registry: HostRegistry, event: RotationEvent):
   const beginsSwitch = phase === 'switching' && before?.phase === 'installing';
   const isNew = context.id !== before?.context.id;
   const applied = isNew || phase !== before.phase ? [] : before.applied;
+  // Whoever has the old secrets may have a join token too, which would yield the new ones. They can
+  // get another one until the last host refuses the old secrets.
+  const revokesTokens = isNew || phase === 'complete';
   return {
     ...registry,
     rotation: { phase, context, applied, stale, lockedOut: beginsSwitch ? stale : lockedOut },
-    // Whoever has the old secrets may have a join token too, which would yield the new ones.
-    invitations: registry.invitations.filter(({ isUsed }) => isUsed || !isNew),
+    invitations: registry.invitations.filter(({ isUsed }) => isUsed || !revokesTokens),
   };
+}
+
+/** Whether a rotation has completed between two readings of the registry. */
+export function hasRotatedSince(before: HostRegistry, { rotation }: HostRegistry): boolean {
+  if (rotation?.phase !== 'complete') return false;
+  return getRotationStep(rotation) !== (before.rotation && getRotationStep(before.rotation));
 }
 
 /** Removes a host. If it had the secrets, the same write starts their rotation under `rotationId`. */

@@ -60,3 +60,18 @@ test('a rotation refuses all old secrets, restarts nothing, and fails no operati
   await run('touch end && mesozoo release queued && mesozoo wait running queued');
   expect(data.readProcesses()).toEqual(processes);
 }, 240_000);
+
+test('a join token from during a rotation is refused, and one from after it admits a host', async () => {
+  const [{ run }, second] = [await openShell(), await openShell()];
+  const invite = async () =>
+    JSON.parse(await run('mesozoo host invite --json --master --address 127.0.0.1 2>/dev/null'))
+      .token;
+  await run('mesozoo up --detach --no-example --coords 1 --masters 1');
+  await run('mesozoo rotate --prepare');
+  const token = await invite();
+  await run('mesozoo rotate');
+  // Without an open token, nothing would listen on the join port.
+  const later = await invite();
+  expect(await second.fail(`mesozoo join ${token} --no-link`)).toContain('has revoked it');
+  await second.run(`mesozoo join ${later} --no-link`);
+}, 240_000);
