@@ -147,7 +147,7 @@ test('one host of three recovers, keeps its agents, and fences the other two', a
   const add = async (host: typeof first, name: string, roles: string, inviter = first) => {
     const address = name === 'second' ? '--address 127.0.0.1' : '';
     const { token } = JSON.parse(
-      await operate(inviter, `invite --json ${address} ${roles} 2>/dev/null`),
+      await operate(inviter, `host invite --json ${address} ${roles} 2>/dev/null`),
     );
     await host.run(`mesozoo join ${token} --name ${name} --data .mesozoo`);
   };
