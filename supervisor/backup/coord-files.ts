@@ -4,12 +4,13 @@ import { join } from 'node:path';
 import { type Bootstrap, bootstrapIdentity, saveIdentity } from '#actors/coord/log/identity.ts';
 import { type OpenedData, openData } from '#actors/coord/log/open.ts';
 import { SNAPSHOT_CHUNK_BYTES, SnapshotWriter } from '#actors/coord/log/snapshots.ts';
+import { countVotes, isMajority } from '#actors/coord/paxos/model/quorum.ts';
 import type { StateImage } from '#actors/coord/znodes/image.ts';
 import type { ZnodeState } from '#actors/coord/znodes/model/contract.ts';
 import { fromImage, toImage, znodeStates } from '#actors/coord/znodes/state-machine.ts';
 import type { SaveCallback, Storage } from '#actors/ports/actor.ts';
 import { InvariantError, MesozooError } from '#protocol/core/errors.ts';
-import { type MemberId, NO_BALLOT, type Slot } from '#protocol/core/ids.ts';
+import { type DiskId, type MemberId, NO_BALLOT, type Slot } from '#protocol/core/ids.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
 import { createLogger } from '#runtime/basics/log.ts';
 import { systemRandom } from '#runtime/basics/random.ts';
@@ -24,6 +25,8 @@ export interface CoordState {
   readonly commitIndex: number;
   /** Slots that a coord had stored or knew to be decided, but that damage or a gap hides. */
   readonly unreadableSlots: number;
+  /** The disk of each coord whose state was read. */
+  readonly disks: ReadonlyMap<MemberId, DiskId>;
 }
 
 /**
@@ -50,6 +53,7 @@ export function readNewestState(
 ): CoordState {
   const failures: string[] = [];
   const undecided: Accepted[] = [];
+  const disks = new Map<MemberId, DiskId>();
   let newest: { member: number; state: ZnodeState } | undefined;
   let lastSlot = 0;
   for (const member of data.readCoords().present) {
@@ -61,6 +65,7 @@ export function readNewestState(
       const lastAccepted = recovered.accepted.at(-1)?.slot ?? 0;
       lastSlot = Math.max(lastSlot, identity.log.compactedUpTo, lastAccepted);
       if (state.slot === 0) failures.push(`coord ${member}: it has no readable state`);
+      else disks.set(member as MemberId, identity.disk);
       if (state.slot <= (newest?.state.slot ?? 0)) continue;
       newest = { member, state };
       if (isSufficient(toImage(state))) break;
@@ -85,12 +90,18 @@ export function readNewestState(
   if (extent === 'accepted')
     for (const entry of undecided) if (entry.slot === state.slot + 1) apply(state, entry);
   const unreadableSlots = Math.max(0, lastSlot - state.slot);
-  return { member, image: toImage(state), commitIndex, unreadableSlots };
+  return { member, image: toImage(state), commitIndex, unreadableSlots, disks };
 }
 
-/** Returns all that this host's coords have accepted. Throws WRONG_DATA_DIRECTORY if some is lost. */
+/** Returns a state with every acknowledged write. Throws WRONG_DATA_DIRECTORY if one may be missing. */
 export function readCompleteState(data: DataDirectory): StateImage {
-  const { member, image, unreadableSlots } = readNewestState(data, 'accepted');
+  const { member, image, unreadableSlots, disks } = readNewestState(data, 'accepted');
+  // A write is acknowledged once a majority has it, so only another majority is sure to have it too.
+  if (!isMajority(image.configuration, disks))
+    throw new MesozooError(
+      'WRONG_DATA_DIRECTORY',
+      `${data.path} may lack acknowledged writes, because it has the data of only ${countVotes(image.configuration, disks)} of ${image.configuration.members.length} voters: start the cluster, remove the coords on other hosts with "mesozoo coord remove", and stop it again. If their data are lost, run "mesozoo recover"`,
+    );
   if (unreadableSlots === 0) return image;
   throw new MesozooError(
     'WRONG_DATA_DIRECTORY',

@@ -28,7 +28,6 @@ import {
 export async function exportZooKeeper(
   data: DataDirectory,
   directory: string,
-  warn: (text: string) => void,
 ): Promise<Summary & { readonly endedSessions: number }> {
   const target = join(directory, VERSION_DIRECTORY);
   if (existsSync(target))
@@ -36,12 +35,7 @@ export async function exportZooKeeper(
       'BAD_ARGUMENT',
       `${target} exists already: move it away, or choose another directory`,
     );
-  const { present } = data.readCoords();
   const own = await whileStopped(data, async () => readCompleteState(data));
-  if (own.configuration.members.some(({ id }) => !present.includes(id)))
-    warn(
-      'coords on other hosts may have later writes: stop them all, and use the export with the highest zxid',
-    );
   const image = { ...own, zxid: startNextEpoch(own.zxid) };
   const { tree, sessions, zxid } = image;
   // ZooKeeper accepts only the passwords that it would have issued itself.

@@ -121,10 +121,10 @@ test.each(SAMPLES)(
     );
     expectReported(readCompleteState(data), reported);
     expect(data.loadSecrets().system).toMatch(/^s_/);
-    await exportZooKeeper(data, at('back'), warn);
+    await exportZooKeeper(data, at('back'));
     expect(readdirSync(at('back/version-2'))).toEqual(['snapshot.200000000']);
     expectReported(await read('back'), reported);
-    await expect(exportZooKeeper(data, at('back'), warn)).rejects.toThrow('exists already');
+    await expect(exportZooKeeper(data, at('back'))).rejects.toThrow('exists already');
   },
 );
 
@@ -148,7 +148,7 @@ test('a snapshot may contain the effects of the whole log', async () => {
 test('only an export that ZooKeeper has not run on needs no log', async () => {
   const reported = unpack('plain-3.10');
   await runImport();
-  await exportZooKeeper(data, at('back'), warn);
+  await exportZooKeeper(data, at('back'));
   const readBack = () => readZooKeeperDirectory(at('back'), { warn });
   expectReported((await readBack()).image, reported);
   writeFileSync(at('back/version-2/currentEpoch'), '2');
@@ -247,13 +247,19 @@ test('a stopped cluster keeps its znodes, secrets and higher zxid', async () => 
   expect([zxid, data.loadSecrets()]).toEqual([1.8e15, secrets]);
 });
 
-test('with coords on other hosts, an import is refused and an export warns', async () => {
-  await writeCluster(createImage({}), [1, 2]);
-  data.recordCoords({ present: [1], lastNumber: 2 });
+test('with coords on other hosts, an import is refused, and so is an export from a minority', async () => {
+  await writeCluster(createImage({}), [1, 2, 3]);
+  data.recordCoords({ present: [1, 2], lastNumber: 3 });
   writeSource({});
-  await expect(runImport()).rejects.toThrow('coords on other hosts');
-  await exportZooKeeper(data, at('back'), warn);
-  expect(warnings.join()).toContain('may have later writes');
+  await expect(runImport({ coords: 2 })).rejects.toThrow('coords on other hosts');
+  await exportZooKeeper(data, at('back'));
+  const exportAgain = () => exportZooKeeper(data, at('again'));
+  data.recordCoords({ present: [1], lastNumber: 3 });
+  await expect(exportAgain()).rejects.toThrow(/only 1 of 3 voters.*coord remove/);
+  data.recordCoords({ present: [1, 2], lastNumber: 3 });
+  rmSync(data.resolve('coord-2'), { recursive: true });
+  await expect(exportAgain()).rejects.toThrow('only 1 of 3 voters');
+  expect(readdirSync(root)).not.toContain('again');
 });
 
 test("an export leaves out the cluster's znodes and the sessions that began on it", async () => {
@@ -267,7 +273,7 @@ test("an export leaves out the cluster's znodes and the sessions that began on i
   });
   for (const record of [imported!, { ...imported!, id }]) image.sessions.add(new Session(record));
   await writeCluster(image);
-  expect(await exportZooKeeper(data, at('back'), warn)).toMatchObject({
+  expect(await exportZooKeeper(data, at('back'))).toMatchObject({
     sessions: 1,
     endedSessions: 1,
   });

@@ -75,7 +75,7 @@ export function addMigration(zk: Command, deps: CommandDeps): void {
     .action(async (directory: string, options, command: Command) => {
       const { resolveDataDirectory } = await import('#supervisor/config/options.ts');
       const { exportZooKeeper } = await import('#supervisor/migration/export.ts');
-      const result = await exportZooKeeper(resolveDataDirectory(options), directory, warn);
+      const result = await exportZooKeeper(resolveDataDirectory(options), directory);
       if (result.hasTtls)
         warn('set extendedTypesEnabled=true in zoo.cfg, or ZooKeeper deletes the TTL znodes');
       print(command, result, [
