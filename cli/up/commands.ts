@@ -13,6 +13,7 @@ import { removeShutdownUnit, startShutdownUnit } from '#supervisor/boot/shutdown
 import { assertNoSupervisor, isRunning } from '#supervisor/children/orphans.ts';
 import { stopCluster } from '#supervisor/children/stop-cluster.ts';
 import { readClientAddress } from '#supervisor/config/external-nats.ts';
+import { assertDefaultOnDisk } from '#supervisor/config/memory-disks.ts';
 import {
   type RawOptions,
   resolveDataDirectory,
@@ -126,6 +127,7 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
   await resumeReplacement(data);
   // Refuses the data of a later release before its settings are read.
   await exitOnError(() => data.readCluster());
+  await exitOnError(() => assertDefaultOnDisk(data, rawOptions.data));
   const plan = planStart(data, {
     rawOptions,
     env: process.env,

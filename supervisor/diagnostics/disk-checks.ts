@@ -6,10 +6,10 @@ import { formatMebibytes } from '#protocol/core/format.ts';
 import { tryRead } from '#runtime/basics/try-read.ts';
 import { assessDisk, type DiskUse } from '#runtime/host-report/disks.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
+import { isInMemory } from '../config/memory-disks.ts';
 import { error, ok, type Verdicts, warning } from './finding.ts';
 
 const MIB = 1024 * 1024;
-const TMPFS_MAGIC = 0x01021994;
 
 /** Returns one directory for each file system. Any in the data directory may be a disk of its own. */
 export function listDisks(data: DataDirectory): DiskUse[] {
@@ -36,7 +36,6 @@ export function* checkDisks(data: DataDirectory, isListed = false): Verdicts {
     else if (freeMib === 0) yield error(`the disk of ${path} is full: make room`);
     else if (found === undefined) yield ok(`${formatMebibytes(freeMib)} free for ${path}`);
     else if (!isListed) yield warning(`${found.message}: ${hostRemedies.DISK_FILLING}`);
-    if (stats.type === TMPFS_MAGIC)
-      yield warning(`${path} is in memory, and a reboot erases it: use a disk`);
+    if (isInMemory(path)) yield warning(`${path} is in memory, and a reboot erases it: use a disk`);
   }
 }

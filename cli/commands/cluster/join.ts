@@ -8,6 +8,7 @@ import { hostName } from '#protocol/cluster/host-api.ts';
 import { parseJoinToken } from '#protocol/cluster/join-token.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { isRunning } from '#supervisor/children/orphans.ts';
+import { assertDefaultOnDisk } from '#supervisor/config/memory-disks.ts';
 import { parseUpOptions, resolveDataDirectory } from '#supervisor/config/options.ts';
 import { changeSettings, readSettings, writeSettingsFile } from '#supervisor/config/settings.ts';
 import { chooseJoinData } from '#supervisor/core/default-data.ts';
@@ -54,6 +55,7 @@ async function joinCluster(
   delete process.env.MESOZOO_INVITATION;
   const { name, foreground, start, ...upOptions } = options;
   const data = resolveDataDirectory(options, chooseJoinData);
+  assertDefaultOnDisk(data, options.data);
   // These are the settings of a first host, which this one may have been before it left.
   const saved = changeSettings(readSettings(data), { unset: 'masters,agents,nats,anonymous' });
   const settings = changeSettings(saved, upOptions);

@@ -19,6 +19,7 @@ import {
   readSchedule,
   SCHEDULE_FILE,
 } from '#supervisor/backup/schedule.ts';
+import { assertDefaultOnDisk } from '#supervisor/config/memory-disks.ts';
 import { parseUpOptions } from '#supervisor/config/options.ts';
 import { formatPath } from '#supervisor/core/paths.ts';
 import { parseCount, parseSecondsOption } from '../../core/arguments.ts';
@@ -93,6 +94,7 @@ Examples:
     .action(async (file: string, options: Options & { coords: string }) => {
       const { coords } = parseUpOptions({ coords: options.coords });
       const [data, content] = [resolveClusterData(options, platform.env), readBackup(file)];
+      if (!(data instanceof ComposeVolumes)) assertDefaultOnDisk(data, options.data);
       const { zxid, heldTasks } = await restoreBackup(
         data,
         content,

@@ -52,14 +52,13 @@ export function addMigration(zk: Command, deps: CommandDeps): void {
       const { parseUpOptions, resolveDataDirectory } = await import(
         '#supervisor/config/options.ts'
       );
+      const { assertDefaultOnDisk } = await import('#supervisor/config/memory-disks.ts');
       const { importZooKeeper } = await import('#supervisor/migration/import.ts');
       const { coords } = parseUpOptions({ coords: options.coords });
       const settings = { ...options, coords, warn, onProgress };
-      const result = await importZooKeeper(
-        resolveDataDirectory(options),
-        directory,
-        settings,
-      ).finally(() => showStatus(''));
+      const data = resolveDataDirectory(options);
+      if (!options.dryRun) assertDefaultOnDisk(data, options.data);
+      const result = await importZooKeeper(data, directory, settings).finally(() => showStatus(''));
       print(command, result, [
         formatSummary(options.dryRun ? 'would import' : 'imported', result),
         result.replaced && `The cluster's old files are in ${result.replaced}.`,
