@@ -14,7 +14,7 @@ export const FIRST_HOST = '_first';
 export const BACKUP_SOURCE = 'backups';
 
 const BACKUP_REMEDY =
-  'repair the directory or the passphrase file, or run "mesozoo backup schedule" again on that host';
+  'repair the directory, the passphrase file or the task history, or run "mesozoo backup schedule" again on that host';
 
 /** The codes that a host may report. The remedies are the leader's, since a host may be hostile. */
 export const hostRemedies = {

@@ -316,7 +316,8 @@ export const errorCatalogue = {
   },
   BAD_BACKUP: {
     definite: true,
-    meaning: 'the file is not a backup, is damaged, or has another format or passphrase',
+    meaning:
+      'the file is not a backup, is incomplete or damaged, or has another format or passphrase',
   },
   WRONG_DATA_DIRECTORY: {
     definite: true,

@@ -19,6 +19,8 @@ import { type TaskSecrets, taskSecretsSchema } from './task-secrets.ts';
 
 const HEADER = /^mesozoo backup (\d+)\n(.*\n)?/;
 const HEADER_BYTES_MAX = 64 * 1024;
+/** Follows the name of a backup that lacks task history, so that nobody takes it for a whole one. */
+export const INCOMPLETE_SUFFIX = '.incomplete';
 const CHECKSUM_BYTES = 32;
 const CHUNK_BYTES = 1024 * 1024;
 

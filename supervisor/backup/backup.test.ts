@@ -25,6 +25,7 @@ import { internAcl } from '#actors/coord/znodes/model/acl.ts';
 import { toImage, znodeStates } from '#actors/coord/znodes/state-machine.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { HISTORY_FILE, HistoryDatabase } from '#runtime/storage/history/database.ts';
 import { DataDirectory } from '../config/data-directory.ts';
 import { replaceEntries, resumeReplacement, STAGING } from '../config/replacement.ts';
 import { bootstrapCluster } from '../install/compose/bootstrap.ts';
@@ -222,6 +223,42 @@ test('the secrets of tasks are restored, also at the second attempt', async () =
   await expect(resumeReplacement(target)).rejects.toThrow('has not finished');
   await restoreBackup(target, readBackup(at('file')), data.loadSecrets(), 1);
   expect(target.read(`master-1/${name}`)).toBe('sealed');
+});
+
+test('a backup that lacks task history fails, and keeps the rest under another name', async () => {
+  const watermark = { epoch: 7, upTo: 2, untilMs: Date.now() + 3_600_000 };
+  const { image } = readNewestState(data, 'decided');
+  const stored = Buffer.from(JSON.stringify({ watermarks: [watermark] }));
+  image.tree.restore({ ...image.tree.find('/')!.record(), path: treePaths.history, data: stored });
+  const secrets = data.loadSecrets();
+  data = createDirectory('source');
+  data.write('secrets.json', secrets);
+  await writeQuorum(data, image, [1]);
+  const replica = data.resolve(`master-1/${HISTORY_FILE}`);
+  const writeReplica = (upTo: number) => {
+    rmSync(replica, { recursive: true });
+    const database = new HistoryDatabase(replica);
+    const limits = { nowMs: 0, oldestMs: 0, bytesMax: 1 };
+    database.write({ records: [], watermark: { ...watermark, upTo }, ...limits });
+    database.close();
+  };
+  const expectIncomplete = async (cause: string) => {
+    await expect(save()).rejects.toThrow(cause);
+    expect(existsSync(at('file'))).toBe(false);
+    expect(readBackup(at('file.incomplete')).image.tree.size).toBe(image.tree.size);
+    rmSync(at('file.incomplete'));
+  };
+  await expectIncomplete('also has a master');
+  mkdirSync(replica, { recursive: true });
+  await expectIncomplete('cannot be read');
+  rmSync(replica, { recursive: true });
+  writeFileSync(replica, 'damaged'.repeat(1000));
+  await expectIncomplete('no readable replica');
+  writeReplica(1);
+  await expectIncomplete('is behind');
+  writeReplica(2);
+  expect(await save()).toBe('');
+  expect(readBackup(at('file')).manifest.historyBytes).toBeGreaterThan(0);
 });
 
 test('lost secrets are not generated again', () => {

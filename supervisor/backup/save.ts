@@ -3,13 +3,12 @@
  * without a quorum.
  */
 
-import { existsSync, globSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { StateImage } from '#actors/coord/znodes/image.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
-import { copyNewestHistory } from '#runtime/storage/history/copy.ts';
 import { HISTORY_FILE } from '#runtime/storage/history/database.ts';
 import {
   applySecretOverrides,
@@ -19,13 +18,14 @@ import {
 import { getKeyring } from '../config/keyring.ts';
 import { HostRegistryStore } from '../hosts/registry/store.ts';
 import { connectOperator } from '../nats/connect.ts';
-import { hashSecret, type Manifest, writeBackup } from './backup-file.ts';
+import { hashSecret, INCOMPLETE_SUFFIX, type Manifest, writeBackup } from './backup-file.ts';
 import { ComposeVolumes, inheritOwner } from './compose-volumes.ts';
 import { type CoordState, readNewestState } from './coord-files.ts';
 import { explainFileError, withFileErrors } from './file-errors.ts';
 import { assertSecretsMatch } from './new-quorum.ts';
 import { encryptSecrets, readPassphrase } from './passphrase.ts';
 import { assertRestorable } from './restorability.ts';
+import { copyHistory } from './task-history.ts';
 import { hasMasterData, readTaskSecrets } from './task-secrets.ts';
 
 const READ_ATTEMPTS_MAX = 20;
@@ -43,7 +43,8 @@ export interface SaveOptions {
 
 /**
  * Unless `stale` is set, the backup has every write that was acknowledged before this call. Rejects
- * with BAD_ARGUMENT, WRONG_DATA_DIRECTORY, UNAVAILABLE, DISK_FULL or DISK_FAILED.
+ * with BAD_ARGUMENT, WRONG_DATA_DIRECTORY, UNAVAILABLE, DISK_FULL or DISK_FAILED, and with
+ * BAD_BACKUP after it has saved an incomplete backup under another name.
  */
 export async function saveBackup(
   data: DataDirectory,
@@ -73,26 +74,24 @@ export async function saveBackup(
     assertSecretsMatch(image, secrets(), data.secretsPath);
     // After the tree, because ended tasks move from the tree to the history.
     const historyPath = join(temporary, HISTORY_FILE);
-    const replicas = globSync(`master-*/${HISTORY_FILE}`, { cwd: data.path });
-    const hasHistory = copyNewestHistory(
-      replicas.map((name) => data.resolve(name)),
-      historyPath,
-    );
+    const { isCopied, lack } = copyHistory(data, image, historyPath);
     if (!hasMasterData(data))
-      warn(
-        'the backup lacks the task history and the secrets of tasks: save it on a host that also has a master',
-      );
-    else if (!hasHistory && image.tree.find(treePaths.history) !== undefined)
-      warn('the backup lacks the task history, because this host has no readable replica of it');
-    const manifest = await writeBackup(path, join(temporary, 'backup'), {
+      warn('the backup lacks the secrets of tasks: save it on a host that also has a master');
+    const saved = lack === undefined ? path : path + INCOMPLETE_SUFFIX;
+    const manifest = await writeBackup(saved, join(temporary, 'backup'), {
       clusterId: data.readCluster()!.clusterId,
       image,
       taskSecrets: readTaskSecrets(data),
-      historyPath: hasHistory ? historyPath : undefined,
+      historyPath: isCopied ? historyPath : undefined,
       secrets: passphrase && encryptSecrets(secrets(), passphrase),
       newestSecretSha256: secrets().keyring?.known.map(hashSecret).at(-1),
     });
-    if (data instanceof ComposeVolumes) inheritOwner(path);
+    if (data instanceof ComposeVolumes) inheritOwner(saved);
+    if (lack !== undefined)
+      throw new MesozooError(
+        'BAD_BACKUP',
+        `the backup lacks ${lack}. The rest is in ${saved}, which can be restored`,
+      );
     if (!stale)
       await touchZnode(data, secrets, treePaths.lastBackup).catch((error: Error) =>
         warn(

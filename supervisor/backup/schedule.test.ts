@@ -72,6 +72,31 @@ test('a schedule whose backups lack secrets goes on saving, and is a problem unt
   expect(await check('encrypted', { passphraseFile: '/passphrase' })).toEqual([]);
 });
 
+test('incomplete backups are a problem, follow the schedule, and displace no whole one', async () => {
+  const { directory, scheduler } = await setUp();
+  const listKinds = () => readdirSync(directory).map((name) => name.split('.').at(-1));
+  const saveIncomplete = async (path: string) => {
+    await save(`${path}.incomplete`);
+    throw new Error('the backup lacks the task history');
+  };
+  const runDays = async (days: number, act: typeof save) => {
+    for (let check = 0; check < 2 * days; check++) {
+      moveClock(0.5);
+      await scheduler.check(act);
+    }
+  };
+  await runDays(2, saveIncomplete);
+  expect(listKinds()).toEqual(['backup', 'incomplete', 'incomplete']);
+  await runDays(3, saveIncomplete);
+  expect(listKinds()).toEqual(['backup', 'incomplete', 'incomplete', 'incomplete']);
+  expect(listCodes(scheduler)).toContain('BACKUP_FAILING');
+  await runDays(1, save);
+  expect(listCodes(scheduler)).toEqual([]);
+  expect(listKinds()).toHaveLength(5);
+  await runDays(2, save);
+  expect(listKinds()).toEqual(['backup', 'backup', 'backup']);
+});
+
 test('a suspend is no problem, a hanging backup is, and another directory ends it', async () => {
   const { scheduler, schedule } = await setUp();
   moveClock(3);

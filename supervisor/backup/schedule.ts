@@ -4,7 +4,7 @@
  */
 import { execFile } from 'node:child_process';
 import { statSync } from 'node:fs';
-import { readdir, rm } from 'node:fs/promises';
+import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -17,7 +17,7 @@ import { applySecretOverrides, type DataDirectory } from '../config/data-directo
 import { getKeyring } from '../config/keyring.ts';
 import { formatFileTime } from '../config/replacement.ts';
 import type { Reporter } from '../core/reporter.ts';
-import { hashSecret } from './backup-file.ts';
+import { hashSecret, INCOMPLETE_SUFFIX } from './backup-file.ts';
 import { findRestoreObstacle } from './restorability.ts';
 
 export const SCHEDULE_FILE = 'backup.json';
@@ -232,13 +232,37 @@ export async function saveIfDue(
     if (path.includes(`${SUFFIX}.partial-`) && getAgeMs(parseSavedAtMs(path)) > SAVE_TIMEOUT_MS)
       await rm(path, { recursive: true });
   const saved = join(directory, prefix + formatFileTime(Date.now()) + SUFFIX);
-  await save(saved, schedule);
+  const incomplete = files.filter((path) => path.endsWith(INCOMPLETE_SUFFIX));
+  try {
+    await save(saved, schedule);
+  } catch (error) {
+    await pruneIncomplete(saved + INCOMPLETE_SUFFIX, incomplete, schedule);
+    throw error;
+  }
   // A file that was saved while the clock was ahead would otherwise stay the newest, and displace
   // every later backup. It is older than those, so it is deleted first.
   const newestFirst = [
     ...backups.filter((path) => path < saved),
     ...backups.filter((path) => path > saved),
   ];
-  for (const path of newestFirst.slice(keep - 1)) await rm(path, { force: true });
+  const expired = newestFirst.slice(keep - 1);
+  // An incomplete backup goes once `keep` whole ones are newer.
+  const oldestKept = [saved, ...newestFirst][keep - 1] ?? '';
+  for (const path of [...expired, ...incomplete.filter((one) => one < oldestKept)])
+    await rm(path, { force: true });
   return parseSavedAtMs(saved);
+}
+
+/**
+ * A failed attempt may leave an incomplete backup, and is repeated every minute. These files follow
+ * the schedule's interval and count on their own, so that they displace no whole backup.
+ */
+async function pruneIncomplete(
+  added: string,
+  earlier: readonly string[],
+  { everySeconds, keep }: BackupSchedule,
+): Promise<void> {
+  if (!(await stat(added).catch(() => undefined))) return;
+  const isDue = earlier.every((path) => getAgeMs(parseSavedAtMs(path)) >= everySeconds * 1000);
+  for (const path of isDue ? earlier.slice(keep - 1) : [added]) await rm(path, { force: true });
 }

@@ -1,6 +1,7 @@
 /** Copies a replica of the history for a backup. */
 import { rmSync } from 'node:fs';
 import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
+import type { Watermark } from '#actors/ports/history-store.ts';
 import { toDatabaseFailure } from './database.ts';
 
 /**
@@ -31,4 +32,14 @@ export function copyNewestHistory(files: readonly string[], target: string): boo
     .map((file) => ({ file, recent: countRecords(file, Date.now()), all: countRecords(file, 0) }))
     .sort((one, other) => other.recent - one.recent || other.all - one.all)
     .some(({ file }) => query(file, 'VACUUM INTO ?', target) !== undefined);
+}
+
+/** Returns how far a copy reaches in each leadership. */
+export function readWatermarks(file: string): Watermark[] {
+  const database = new DatabaseSync(file, { readOnly: true });
+  try {
+    return database.prepare('SELECT * FROM marks').all() as unknown as Watermark[];
+  } finally {
+    database.close();
+  }
 }
