@@ -1,4 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
+import { limits } from '#protocol/core/limits.ts';
 import { toPathVolumeName } from '#protocol/services/spec/image-volumes.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster, web } from '../testing/service-cluster.ts';
@@ -61,13 +62,26 @@ test('the data of a VOLUME is not left behind silently', () => {
 });
 
 test.each([{ maxSurge: 1 }, { maxUnavailable: 0 }, { canary: 1 }])(
-  'a written %j holds',
+  'with %j, no instance starts until the file says where the data of a VOLUME goes',
   (update) => {
-    world.deploy({ ...app, update });
+    world.apply({ ...app, update });
+    expect(JSON.stringify(world.finish())).toMatch(
+      new RegExp(`/var/db would lose its data.*remove update.${Object.keys(update)}`),
+    );
+    expect(world.started).toEqual([]);
+    const container = { parameters: [{ key: 'tmpfs' as const, value: '/var/db' }] };
+    world.deploy({ ...app, container, update });
     expect(listPaths()).toEqual([]);
-    expect(getNotes()).toMatch(new RegExp(`/var/db loses its data.*${Object.keys(update)}`));
   },
 );
+
+test('no instance starts with more VOLUMEs than it can have volumes', () => {
+  const volumes = Array.from({ length: limits.volumesPerTask + 1 }, (_, at) => `/data/${at}`);
+  world.cluster.registry.push('many', { volumes });
+  world.apply({ ...app, image: 'many' });
+  expect(JSON.stringify(world.finish())).toContain(`${volumes.at(-1)} would lose its data`);
+  expect(world.started).toEqual([]);
+});
 
 test('an overlap that is added later does not take the data of a VOLUME away', () => {
   world.deploy(app);
@@ -124,6 +138,8 @@ test("a trusted user's image runs as its own user, with any option", () => {
 test.each([{}, { maxSurge: 1 }])(
   'after a revocation, an instance with %j runs on, and its successor waits for the grant',
   (update) => {
+    // A surge needs an image without a VOLUME.
+    if ('maxSurge' in update) world.cluster.registry.push('app', { user: 'app' });
     world.call('user.grant', grant);
     askAsAda('config.set', { key: 'colour', value: 'blue' });
     applyAsAda({

@@ -8,8 +8,10 @@ import { limits } from '#protocol/core/limits.ts';
 import { INGRESS_PROGRAM } from '#protocol/services/ingress.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import {
+  findOverlapField,
   listImageVolumes,
   listMountTargets,
+  listUnmountedPaths,
   withImageVolumes,
 } from '#protocol/services/spec/image-volumes.ts';
 import { describeApplication } from '#protocol/services/spec/names.ts';
@@ -135,6 +137,18 @@ export function explainAbandonedVolume(
   if (abandoned === undefined) return undefined;
   const { name, path } = abandoned;
   return `the new image has no VOLUME ${path}, so it would start without that data: mount {name: ${name}, path: …, scope: instance} where it expects it. To start afresh, run "mesozoo service rm ${service.name}" first`;
+}
+
+/** Returns an error if the image declares a VOLUME whose data each new container would lose. */
+export function explainUnkeptVolume(next: Definition): string | undefined {
+  const kept = listImageVolumes(next).map(({ path }) => path);
+  const path = listUnmountedPaths(next).find((one) => !kept.includes(one));
+  if (path === undefined) return undefined;
+  const field = findOverlapField(next.settings);
+  const remedy = field
+    ? `two versions cannot share it: remove ${field}, or mount a shared volume`
+    : `its path is not valid for a volume, or an instance would have over ${limits.volumesPerTask}: mount a directory of the host`;
+  return `the image's VOLUME ${path} would lose its data at each restart, because ${remedy} there. If the data may be lost, make that path a tmpfs`;
 }
 
 export function explainForeignVolume(name: string, holder: string | undefined): string {

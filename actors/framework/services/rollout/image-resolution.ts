@@ -4,7 +4,7 @@ import type { ImageRequest } from '#protocol/services/spec/images.ts';
 import { listInstances, type Service, type Version, type VersionImage } from '../model/records.ts';
 import { explainMissingImage } from '../needs/image.ts';
 import { fetchImage } from '../needs/image-fetches.ts';
-import { explainAbandonedVolume } from '../needs/volumes.ts';
+import { explainAbandonedVolume, explainUnkeptVolume } from '../needs/volumes.ts';
 import {
   fitsRecord,
   HOLDERS_MAX,
@@ -34,7 +34,8 @@ export function resolveImage(deps: Deps, service: Service, version: Version): Re
   const image = keepIdentity(version.image, found.image);
   if (!fitsRecord(deps, { ...version, image }))
     return { error: 'the service is too large to store with its image: send fewer files' };
-  const error = explainAbandonedVolume(deps, service, { ...version, image });
+  const next = { ...version, image };
+  const error = explainAbandonedVolume(deps, service, next) ?? explainUnkeptVolume(next);
   if (error !== undefined) return { error };
   // An image without a digest is from no registry. No agent can pull it, so we find out which
   // agents have it.
