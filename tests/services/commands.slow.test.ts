@@ -271,6 +271,9 @@ test('an application is applied, listed, stopped, started and removed as a whole
   expect((await client.run('service', 'apply', '-')).stderr).toContain(
     'shop-pg would start without the data in the volume shop-db-own-0',
   );
+  expect((await runApplication('service apply -', 'moved')).stderr).toContain(
+    'moved would start without the data of the application shop',
+  );
   expect(await runApplication('service apply --empty-volumes -', '1', ['db'])).toMatchObject(
     succeeds,
   );
