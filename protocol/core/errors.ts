@@ -91,7 +91,7 @@ export const errorCatalogue = {
   },
   QUOTA_EXCEEDED: {
     definite: true,
-    meaning: 'the write would exceed a hard quota, or the limit on the znodes of clients',
+    meaning: 'a hard quota, the limit on the znodes of clients, or that of a table such as the services is reached; remove something first',
     zookeeper: -125,
   },
   BAD_PATH: { definite: true, meaning: 'the path is not a valid znode path', zookeeper: -8 },

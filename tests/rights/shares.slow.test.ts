@@ -153,6 +153,19 @@ describe.each(tables)('$what', ({ what, limit = 20, add, remove, change }) => {
   });
 });
 
+test('a table that only a person can empty refuses with a code that is not retried', () => {
+  const users = new MultiUserCluster();
+  const expectRefusal = (endpoint: string, body: object) =>
+    expect(users.getErrorCode('ada', endpoint, body)).toBe('QUOTA_EXCEEDED');
+  expectRefusal('config.set', { key: 'large', value: 'x'.repeat(1_001) });
+  expectRefusal('service.apply', service('many', 31));
+  fill(users, 'ada', ask('config.set', (key) => ({ key, value: 'a' })));
+  expectRefusal('config.set', { key: 'more', value: 'a' });
+  expectRefusal('secret.set', { name: 'more', value: 'a' });
+  fill(users, 'ada', ask('service.apply', service));
+  expectRefusal('service.apply', service('more'));
+});
+
 test('frameworks have shares, and one that exists subscribes again after a failover', () => {
   const users = new MultiUserCluster({ masters: 2 });
   const subscribe: Add = (_, user, name) => {

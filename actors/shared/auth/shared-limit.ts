@@ -34,7 +34,7 @@ export interface SharedLimitOptions {
   /** What is counted, in the plural: `schedules`, or `bytes of configuration`. */
   readonly what: string;
   readonly limit: number;
-  /** The code of a refusal. */
+  /** The code of a refusal. Clients retry a transient one, so that is only for a table that drains. */
   readonly code: ErrorCode;
   /** What frees entries, in the imperative: `remove one first`. */
   readonly remedy: string;

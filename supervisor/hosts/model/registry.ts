@@ -116,7 +116,7 @@ export function getInvitationState(invitation: Invitation | undefined, nowMs: nu
   return nowMs < invitation.expiresAtMs ? 'open' : 'expired';
 }
 
-/** Throws TOO_MANY_REQUESTS or BAD_REQUEST. */
+/** Throws QUOTA_EXCEEDED or BAD_REQUEST. */
 export function addInvitation(
   registry: HostRegistry,
   invitation: Invitation,
@@ -127,7 +127,7 @@ export function addInvitation(
   const open = registry.invitations.filter(isOpen);
   if (open.length >= limits.hosts)
     throw new MesozooError(
-      'TOO_MANY_REQUESTS',
+      'QUOTA_EXCEEDED',
       `${open.length} invitations are open: use them, or wait until they expire`,
     );
   const closed = registry.invitations

@@ -17,11 +17,11 @@ import type { ServiceStore } from '../store/service-store.ts';
 const domainLimit = new SharedLimit({
   what: 'domains',
   limit: limits.domains,
-  code: 'TOO_MANY_REQUESTS',
+  code: 'QUOTA_EXCEEDED',
   remedy: 'remove one from a service first',
 });
 
-/** Throws DOMAIN_IN_USE or TOO_MANY_REQUESTS unless these services may have their domains. */
+/** Throws DOMAIN_IN_USE or QUOTA_EXCEEDED unless these services may have their domains. */
 export function checkDomains(
   deps: Deps,
   owner: string,

@@ -16,17 +16,17 @@ import type { ServiceStore } from '../store/service-store.ts';
 const serviceLimit = new SharedLimit({
   what: 'services',
   limit: limits.services,
-  code: 'TOO_MANY_REQUESTS',
+  code: 'QUOTA_EXCEEDED',
   remedy: 'remove one first',
 });
 const instanceLimit = new SharedLimit({
   what: 'instances of services',
   limit: limits.serviceInstances,
-  code: 'TOO_MANY_REQUESTS',
+  code: 'QUOTA_EXCEEDED',
   remedy: 'scale a service down first',
 });
 
-/** Throws TOO_MANY_REQUESTS unless `owner` may have these services. Without `count`, it stays. */
+/** Throws QUOTA_EXCEEDED unless `owner` may have these services. Without `count`, it stays. */
 export function checkShares(
   { store, getCaller }: Deps,
   owner: string,

@@ -76,7 +76,7 @@ export function findRepeated({ store }: HandlerDeps, key: string, idempotencyKey
   return versions.find((one) => one.idempotencyKey === idempotencyKey);
 }
 
-/** Stores the next version of a key or secret, and deploys it. Throws TOO_MANY_REQUESTS. */
+/** Stores the next version of a key or secret, and deploys it. Throws QUOTA_EXCEEDED. */
 export function addVersion(
   deps: HandlerDeps,
   change: Omit<ConfigVersion, 'sequence' | 'version' | 'author' | 'atMs'>,

@@ -52,7 +52,7 @@ export class IngressController {
     this.pollReports(ingress);
   }
 
-  /** Overwrites whatever anybody else has put into the key. Throws TOO_MANY_REQUESTS. */
+  /** Overwrites whatever anybody else has put into the key. Throws QUOTA_EXCEEDED. */
   publishRoutes(): void {
     const { store, ports, afterCommit } = this.deps;
     const ingress = findIngress(store);

@@ -29,7 +29,7 @@ export interface ConfigVersion extends Omit<ConfigVersionView, 'bytes'> {
   readonly secretBytes?: number;
 }
 
-const refusal = { code: 'TOO_MANY_REQUESTS', remedy: 'remove a key first' } as const;
+const refusal = { code: 'QUOTA_EXCEEDED', remedy: 'remove a key first' } as const;
 const keyLimit = new SharedLimit({
   what: 'configuration keys and secrets',
   limit: limits.configKeys,
@@ -124,7 +124,7 @@ export class ConfigStore {
 
   /**
    * Adds a version, and drops the old ones whose sequence numbers are not `pinned`. Throws
-   * TOO_MANY_REQUESTS, and changes nothing, if the store would grow beyond `allowance`.
+   * QUOTA_EXCEEDED, and changes nothing, if the store would grow beyond `allowance`.
    */
   add(
     version: Omit<ConfigVersion, 'sequence'>,

@@ -256,7 +256,7 @@ export class ArrayController {
 
   /**
    * Creates the element with this index ahead of its turn, if it is waiting and not a task yet.
-   * Throws TOO_MANY_REQUESTS, and as `requireKnownDependencies`.
+   * Throws QUOTA_EXCEEDED, TOO_MANY_REQUESTS, and as `requireKnownDependencies`.
    */
   createEarly(array: Task, index: number): void {
     const progress = array.array;
@@ -264,7 +264,7 @@ export class ArrayController {
     if (position === undefined || !progress?.isUncreated(position)) return;
     if (progress.parked.size >= PARKED_ELEMENTS_MAX)
       throw new MesozooError(
-        'TOO_MANY_REQUESTS',
+        'QUOTA_EXCEEDED',
         `task ${array.id} has ${PARKED_ELEMENTS_MAX} elements that are held or changed individually: select the whole array`,
       );
     this.deps.taskStore.liveLimit.requireRoom(array.owner);
