@@ -222,9 +222,17 @@ export const limits = {
   outputRequestsPerFramework: 1000,
   /** Waiting and running tasks. Limits the master's memory. */
   tasksLive: 200_000,
+  /** The dependencies of all waiting and running tasks. Each takes the master about 300 bytes. */
+  dependenciesLive: 2_000_000,
+  /** The dependencies of the ended tasks in the tree. Beyond it, the oldest are archived early. */
+  dependenciesEnded: 1_000_000,
   dependenciesPerTask: 10_000,
+  /** All dependencies in one job file: a user's share of `dependenciesLive`, so that the job fits. */
+  dependenciesPerJob: 1_000_000,
   /** Tasks in one job file. Use an array for more. */
   tasksPerJob: 10_000,
+  /** A job file, a service file or a Compose file. The command line parses it in memory. */
+  documentBytes: 128 * 1024 * 1024,
   /** Unannounced losses of a task's host, after which it starts apart from other lost tasks. */
   lossesUntilApart: 3,
   /** The same, after which it is held. */

@@ -12,6 +12,7 @@ Object.assign(limits, {
   // Larger, because the other tables need tasks too, and the cluster has a framework of its own.
   tasksLive: 100,
   frameworks: 100,
+  dependenciesLive: 20,
   serviceInstances: 60,
   configBytesTotal: 2_000,
 });
@@ -45,7 +46,23 @@ const service = (name: string, count = 0) =>
 const kill = (toRequest: (name: string) => object) => (users: Users, name: string) =>
   users.do('ada', 'task.kill', { taskId: users.do('ada', 'task.submit', toRequest(name)).taskId });
 
+/** Returns the id of a task that is always the same and never starts. */
+const getGate = (users: Users): string => users.do('oli', 'task.submit', held('gate')).taskId;
+const gated = (users: Users, name: string) => held(name, { dependsOn: [getGate(users)] });
+const addGated: Add = (users, user, name) =>
+  users.ask(user, 'task.submit', gated(users, name)).error?.message;
+
 const tables: Table[] = [
+  {
+    what: 'dependencies of waiting or running tasks',
+    add: addGated,
+    remove: (users, name) => kill(() => gated(users, name))(users, name),
+    change: (users, name) => {
+      const { taskId } = users.do('ada', 'task.submit', gated(users, name));
+      const dependsOn = [{ taskId: getGate(users), when: 'ended' }];
+      users.do('ada', 'task.change', { taskId, changes: { dependsOn } });
+    },
+  },
   {
     what: 'schedules',
     add: ask('cron.add', schedule),
@@ -159,7 +176,11 @@ test('a table that only a person can empty refuses with a code that is not retri
     expect(users.getErrorCode('ada', endpoint, body)).toBe('QUOTA_EXCEEDED');
   expectRefusal('config.set', { key: 'large', value: 'x'.repeat(1_001) });
   expectRefusal('service.apply', service('many', 31));
-  fill(users, 'ada', ask('config.set', (key) => ({ key, value: 'a' })));
+  fill(
+    users,
+    'ada',
+    ask('config.set', (key) => ({ key, value: 'a' })),
+  );
   expectRefusal('config.set', { key: 'more', value: 'a' });
   expectRefusal('secret.set', { name: 'more', value: 'a' });
   fill(users, 'ada', ask('service.apply', service));
@@ -256,6 +277,45 @@ test('instances have a share, also in a file and when scaling', () => {
   );
   users.do('oli', 'service.apply', service('b', 70));
   users.do('ada', 'service.scale', { name: 'a', count: 5 });
+});
+
+describe('the share of dependencies', () => {
+  test('follows a change, and binds a change and a requeue, but no task without any', () => {
+    const users = new MultiUserCluster();
+    const gate = getGate(users);
+    const ended = users.submit('ada', { dependsOn: [gate] });
+    users.do('ada', 'task.kill', { taskId: ended });
+    const taskId = users.submit('ada', { held: true });
+    const change = (count: number) => ({ taskId, changes: { dependsOn: Array(count).fill(gate) } });
+    users.do('ada', 'task.change', change(6));
+    expect(fill(users, 'ada', addGated).names).toHaveLength(4);
+    expect(users.getErrorCode('ada', 'task.change', change(7))).toBe('TOO_MANY_REQUESTS');
+    const reopen = { taskId: ended, evenIfEnded: true };
+    expect(users.getErrorCode('ada', 'task.requeue', reopen)).toBe('TOO_MANY_REQUESTS');
+    users.submit('ada', { held: true });
+    users.do('ada', 'task.change', change(3));
+    users.do('ada', 'task.requeue', reopen);
+    expect(fill(users, 'ada', addGated).names).toHaveLength(2);
+  });
+
+  test('what is stored above it is recovered, and runs', () => {
+    const users = new MultiUserCluster({ masters: 2 });
+    const gate = getGate(users);
+    // An array's first element is always created, so these arrays end up above the whole limit.
+    const array = { indices: '1-3' };
+    const first = users.submit('oli', { command: 'true', array, dependsOn: [gate] });
+    const dependsOn = [{ taskId: first, elements: 'same' }];
+    const submit = () => users.submit('oli', { command: 'true', array, dependsOn, held: true });
+    const ids = Array.from({ length: 19 }, submit);
+    for (const taskId of ids) users.do('oli', 'task.release', { taskId });
+    const refusal = /^39 of at most 20 dependencies/;
+    expect(addGated(users, 'eve', 'more')).toMatch(refusal);
+    failOver(users);
+    expect(addGated(users, 'eve', 'more')).toMatch(refusal);
+    users.do('oli', 'task.change', { taskId: first, changes: { dependsOn: [] } });
+    users.cluster.until(() => ids.every((id) => users.getState(id) === 'TASK_FINISHED'));
+    expect(fill(users, 'ada', addGated).names).toHaveLength(10);
+  });
 });
 
 describe('when the share of live tasks is used up', () => {

@@ -47,6 +47,18 @@ describe('a job file', () => {
     expect(() => parseJob(text, 'job.json')).toThrowError(message);
   });
 
+  test('with more than a million dependencies is refused', () => {
+    const first = Array.from({ length: 1000 }, (_, index) => `a${index}`);
+    const stages = [
+      ...first.map((name) => task(name)),
+      ...first.map((name) => task(`b${name}`, ...first)),
+    ];
+    expect(parseJob(file(stages), 'job.json').tasks).toHaveLength(2000);
+    expect(() => parseJob(file([...stages, task('c', 'a0')]), 'job.json')).toThrowError(
+      /^job\.json: the tasks have 1000001 dependencies in all, but the limit is 1000000: put one task between/,
+    );
+  });
+
   test('that does not exist is named in the error', () => {
     expect(() => readJob('/none/job.json')).toThrowError(/^\/none\/job\.json cannot be read: /);
   });

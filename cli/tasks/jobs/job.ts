@@ -2,8 +2,10 @@
  * Parses a job file: task requests in YAML or JSON, whose `dependsOn` refers to other tasks of the
  * file by name. The tasks are sorted topologically; submit.ts submits them.
  */
+
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
+import { limits } from '#protocol/core/limits.ts';
 import {
   buildJobFileSchema,
   jobDependencies,
@@ -48,10 +50,21 @@ export function parseJob(text: string, source: string): Job {
     throw badArgument(
       `${source}: ${formatIssues(file.error)}; a job is {"tasks": [{"name": …, "command": …}]}`,
     );
+  checkDependencyCount(file.data.tasks, source);
   const tasks = file.data.tasks.map((raw, index) =>
     readTask(raw, `${source}: tasks[${index}]`, dirname(source)),
   );
   return { tasks: sortTopologically(tasks, source) };
+}
+
+/** Runs before the tasks are parsed, which would copy each dependency. */
+function checkDependencyCount(tasks: readonly Record<string, unknown>[], source: string): void {
+  let count = 0;
+  for (const { dependsOn } of tasks) if (Array.isArray(dependsOn)) count += dependsOn.length;
+  if (count > limits.dependenciesPerJob)
+    throw badArgument(
+      `${source}: the tasks have ${count} dependencies in all, but the limit is ${limits.dependenciesPerJob}: put one task between two stages, which waits for the first and for which the second waits, or make each stage an array`,
+    );
 }
 
 function readTask(raw: Record<string, unknown>, where: string, directory: string): JobTask {

@@ -1,5 +1,6 @@
 /** Selects the ended tasks to archive next, oldest first. */
 
+import { limits } from '#protocol/core/limits.ts';
 import type { Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import type { Retention } from './options.ts';
@@ -10,7 +11,7 @@ import type { Retention } from './options.ts';
  */
 const BATCH_TASKS_MAX = 300;
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
-/** The estimated size of an environment variable or an array value. */
+/** The estimated size of an environment variable, an array value or a dependency. */
 const VALUE_BYTES = 64;
 
 /** Returns one batch, and whether more tasks are due. */
@@ -21,14 +22,16 @@ export function selectDueTasks(
   mustStay?: (task: Task) => boolean,
 ): { readonly tasks: readonly Task[]; readonly more: boolean } {
   let surplus = taskStore.endedCount - retention.count;
+  let surplusDependencies = taskStore.endedDependencies - limits.dependenciesEnded;
   let bytes = 0;
   const tasks: Task[] = [];
   for (const task of taskStore.ended()) {
     // A task that has ended while a clock was far ahead would hold up all later ones.
     const expired = Math.abs(wallMs - (task.endedAtMs ?? wallMs)) > retention.timeMs;
-    if (!expired && surplus <= 0) break;
+    if (!expired && surplus <= 0 && surplusDependencies <= 0) break;
     if (tasks.length >= BATCH_TASKS_MAX || bytes >= BATCH_BYTES_MAX) return { tasks, more: true };
     surplus -= 1;
+    surplusDependencies -= task.request.dependsOn.length;
     if (!canArchive(task) || mustStay?.(task)) continue;
     tasks.push(task);
     bytes += estimateBytes(task);
@@ -44,6 +47,9 @@ export function canArchive({ pins, array }: Task): boolean {
 }
 
 function estimateBytes({ payload, request }: Task): number {
-  const values = (payload?.variables.length ?? 0) + (request.array?.values?.length ?? 0);
+  const values =
+    (payload?.variables.length ?? 0) +
+    (request.array?.values?.length ?? 0) +
+    request.dependsOn.length;
   return (payload?.files ?? []).reduce((sum, { bytes }) => sum + bytes, values * VALUE_BYTES);
 }

@@ -311,8 +311,9 @@ export class ArrayController {
     const { live, parked, elements } = progress;
     const atOnce = array.request.array!.atOnce ?? Number.POSITIVE_INFINITY;
     const before = progress.next;
-    // Beyond its owner's share of the live tasks, an array goes on with one element at a time.
-    const getQueuedMax = () => (taskStore.liveLimit.hasRoom(array.owner) ? QUEUED_ELEMENTS_MAX : 1);
+    // Beyond its owner's share of tasks or dependencies, an array goes on with one element at a time.
+    const getQueuedMax = () =>
+      taskStore.liveLimit.hasRoomForElement(array) ? QUEUED_ELEMENTS_MAX : 1;
     let canRun: ((index: number) => boolean) | undefined;
     while (
       isQueuedOrActive(array) &&

@@ -217,6 +217,7 @@ export class TaskLifecycle implements TaskTransitions {
     const { metrics, taskStore, clock } = this.deps;
     const before = task.request;
     task.request = request;
+    if (!task.chart.isFinal) taskStore.liveLimit.countChange(task, before);
     metrics.onMoved(task, before.queue);
     taskStore.changed(task, task.chart.state);
     this.armTimers(task);

@@ -1,4 +1,4 @@
-/** Counts the waiting and running tasks of each owner, and limits them (decision 150). */
+/** Counts and limits each owner's waiting and running tasks, and their dependencies (decision 150). */
 
 import { type Holder, OwnerCounts, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
@@ -12,12 +12,19 @@ const liveTaskLimit = new SharedLimit({
   code: 'TOO_MANY_REQUESTS',
   remedy: 'try again when some have ended',
 });
+const dependencyLimit = new SharedLimit({
+  what: 'dependencies of waiting or running tasks',
+  limit: limits.dependenciesLive,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'try again when some have ended, or depend on an array instead of many tasks',
+});
 
 export class LiveTaskLimit {
   /** The sets of secrets that live tasks use, by id. */
   readonly secretSets = new Map<string, { readonly owner: string; readonly tasks: number }>();
   readonly withNamedSecrets = new Set<Task>();
   readonly counts = new OwnerCounts();
+  private readonly dependencies = new OwnerCounts();
   private readonly getHolder: (owner: string) => Holder;
 
   constructor(getHolder: (owner: string) => Holder) {
@@ -30,6 +37,7 @@ export class LiveTaskLimit {
     if (change < 0) this.withNamedSecrets.delete(task);
     else if (request.namedSecrets !== undefined) this.withNamedSecrets.add(task);
     this.counts.add(owner, change * getWeight(array));
+    this.dependencies.add(owner, change * request.dependsOn.length);
     const id = payload?.secretsId;
     if (id === undefined) return;
     const tasks = (this.secretSets.get(id)?.tasks ?? 0) + change;
@@ -37,18 +45,37 @@ export class LiveTaskLimit {
     else this.secretSets.set(id, { owner, tasks });
   }
 
-  hasRoom(owner: string): boolean {
-    return liveTaskLimit.hasRoom(this.counts, this.getHolder(owner));
+  /** Call when the request of a live task has been replaced. */
+  countChange({ owner, request }: Task, before: TaskRequest): void {
+    this.dependencies.add(owner, request.dependsOn.length - before.dependsOn.length);
+  }
+
+  /** An element has at most the dependencies of its array. */
+  hasRoomForElement({ owner, request }: Task): boolean {
+    const holder = this.getHolder(owner);
+    return (
+      liveTaskLimit.hasRoom(this.counts, holder) &&
+      dependencyLimit.hasRoom(this.dependencies, holder, request.dependsOn.length)
+    );
   }
 
   /** Throws TOO_MANY_REQUESTS. For `usesReserve`, see `Submission`. */
   requireRoom(owner: string, request?: TaskRequest, usesReserve = false): void {
     const holder: Holder = usesReserve ? { name: owner, allowance: 'all' } : this.getHolder(owner);
     liveTaskLimit.require(this.counts, holder, getWeight(request?.array));
+    dependencyLimit.require(this.dependencies, holder, request?.dependsOn.length ?? 0);
+  }
+
+  /** Throws TOO_MANY_REQUESTS. */
+  requireRoomForDependencies(owner: string, amount: number): void {
+    dependencyLimit.require(this.dependencies, this.getHolder(owner), amount);
   }
 
   listProblems(): Iterable<Problem> {
-    return liveTaskLimit.listProblems('tasks', this.counts, this.getHolder);
+    return [
+      ...liveTaskLimit.listProblems('tasks', this.counts, this.getHolder),
+      ...dependencyLimit.listProblems('dependencies', this.dependencies, this.getHolder),
+    ];
   }
 }
 

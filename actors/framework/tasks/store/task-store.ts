@@ -38,6 +38,8 @@ type Changes = Map<TaskId, Put | { task: Orphan; kind: 'removed' }>;
 
 export class TaskStore {
   readonly liveLimit: LiveTaskLimit;
+  /** The entries of `dependsOn` in the ended tasks, which take memory until those are archived. */
+  endedDependencies = 0;
   private readonly tasks = new Map<TaskId, Task>();
   readonly listIndex = new ListIndex(this.tasks);
   /** Without array elements, which have the number of their array. */
@@ -208,7 +210,7 @@ export class TaskStore {
 
   /** Like `changed`, for an ended task that waits again. */
   reopened(task: Task, before: TaskState): void {
-    if (this.endedTasks.delete(task)) this.liveLimit.count(task, 1);
+    if (this.forgetEnd(task)) this.liveLimit.count(task, 1);
     if (task.array !== undefined) this.liveArrays.add(task);
     if (!this.dirty.has(task.id)) this.dirty.set(task.id, { task, kind: 'reopened' });
     this.changed(task, before);
@@ -247,7 +249,7 @@ export class TaskStore {
     this.tasks.delete(task.id);
     this.listIndex.delete(task);
     if (task.element === undefined) this.idsByNumber.delete(task.order);
-    this.endedTasks.delete(task);
+    this.forgetEnd(task);
     this.adjustCount(task, task.chart.state, -1);
     if (task.element !== undefined) task.element.array.array!.storedElements -= 1;
     for (const listener of this.removalListeners) listener(task);
@@ -314,8 +316,18 @@ export class TaskStore {
     for (const listener of this.changeListeners) listener(task);
   }
 
+  /** Returns whether the task had ended. */
+  private forgetEnd(task: Task): boolean {
+    if (!this.endedTasks.delete(task)) return false;
+    this.endedDependencies -= task.request.dependsOn.length;
+    return true;
+  }
+
   private recordEnd(task: Task): void {
-    if (!this.endedTasks.has(task)) this.liveLimit.count(task, -1);
+    if (!this.endedTasks.has(task)) {
+      this.liveLimit.count(task, -1);
+      this.endedDependencies += task.request.dependsOn.length;
+    }
     this.endedTasks.add(task);
     this.liveArrays.delete(task);
     // Free the payload, which a retry reads from the znode. A task that ends immediately has no
