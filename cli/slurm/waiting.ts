@@ -10,15 +10,21 @@ const EXPLAINED_MAX = 100;
 
 /**
  * Fills in why pending jobs wait. The master explains the first ones; for the rest, the reason is
- * guessed from the request.
+ * guessed from the request. Returns how many it has explained, which the next batch of the same
+ * listing passes as `explained`.
  */
-export async function explainWaiting(call: SlurmContext, jobs: readonly JobWith[]): Promise<void> {
+export async function explainWaiting(
+  call: SlurmContext,
+  jobs: readonly JobWith[],
+  explained = 0,
+): Promise<number> {
   const pending = jobs.filter(({ state }) => state === 'PENDING');
   const first = new Set<JobTask>();
-  for (const { task } of pending) if (first.add(task).size === EXPLAINED_MAX) break;
+  for (const { task } of pending) if (explained + first.size < EXPLAINED_MAX) first.add(task);
   const waits = await readWaits(call, [...first]);
   for (const job of pending)
     applyWait(job, waits.get(job.task) ?? { waitingFor: guessWaitReason(job.task) });
+  return first.size;
 }
 
 async function readWaits(

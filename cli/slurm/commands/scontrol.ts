@@ -1,5 +1,7 @@
 /** scontrol(1): shows jobs, nodes and settings; holds, releases, requeues and changes jobs. */
+
 import { limits } from '#protocol/core/limits.ts';
+import { waitForFlush } from '../../core/context.ts';
 import { matchesNodeName } from '../allocation.ts';
 import {
   failUsage,
@@ -24,7 +26,7 @@ import {
 import { describeStep } from '../fields/step-fields.ts';
 import type { Options } from '../getopt.ts';
 import { MIN_JOB_AGE_SECONDS, readOldestEndMs } from '../job-age.ts';
-import { findJobs, findJobsStrictly, parseJobIds } from '../jobs.ts';
+import { findJobBatches, findJobs, findJobsStrictly, parseJobIds } from '../jobs.ts';
 import { listNodes, listPartitions, readRoleSettings } from '../nodes.ts';
 import { findRunningSteps, listRunningSteps } from '../records/job-steps.ts';
 import { KILL_WAIT_SECONDS } from '../request/submission.ts';
@@ -132,14 +134,7 @@ async function show(
     entity.length > 2 && names.some((each) => each.startsWith(entity.toLowerCase()));
   const lines = (all: readonly Description[]) => {
     if (all.length === 0 && name !== undefined) failUsage(`${entity} ${name} not found`);
-    return all.map((description) => {
-      const parts = description.map((line) =>
-        Object.entries(line)
-          .map(([key, value]) => `${key}=${value ?? '(null)'}`)
-          .join(' '),
-      );
-      return options.has('oneliner') ? parts.join(' ') : `${parts.join('\n   ')}\n`;
-    });
+    return all.map((description) => formatDescription(description, options));
   };
   if (is('hostnames')) return expandHosts(name ?? call.platform.env.SLURM_JOB_NODELIST);
   if (is('hostlist')) return [formatHostList(expandHosts(name))];
@@ -157,11 +152,36 @@ async function show(
     failUsage(
       `invalid entity "${entity}"; supported: job, step, node, partition, hostnames and config`,
     );
-  const ids = name === undefined ? undefined : parseJobIds([name]);
+  if (name === undefined)
+    return (await printAllJobs(call, options)) ? [] : ['No jobs in the system'];
+  const ids = parseJobIds([name]);
   const jobs = await findJobsStrictly(call, { ids, sinceMs: await readOldestEndMs(call, ids) });
-  if (jobs.length === 0 && ids !== undefined) throw new JobLookupError('Invalid job id specified');
+  if (jobs.length === 0) throw new JobLookupError('Invalid job id specified');
   await explainWaiting(call, jobs);
-  return jobs.length === 0 ? ['No jobs in the system'] : lines(jobs.map(describeJob));
+  return lines(jobs.map(describeJob));
+}
+
+/** Holds one batch of jobs at a time. Returns whether there was any job. */
+async function printAllJobs(call: SlurmContext, options: Options): Promise<boolean> {
+  const query = { sinceMs: await readOldestEndMs(call, undefined) };
+  let hasJobs = false;
+  let explained = 0;
+  for await (const jobs of findJobBatches(call, query, {})) {
+    hasJobs ||= jobs.length > 0;
+    explained += await explainWaiting(call, jobs, explained);
+    call.print(jobs.map((job) => formatDescription(describeJob(job), options)));
+    await waitForFlush(call.platform.stdout);
+  }
+  return hasJobs;
+}
+
+function formatDescription(description: Description, options: Options): string {
+  const parts = description.map((line) =>
+    Object.entries(line)
+      .map(([key, value]) => `${key}=${value ?? '(null)'}`)
+      .join(' '),
+  );
+  return options.has('oneliner') ? parts.join(' ') : `${parts.join('\n   ')}\n`;
 }
 
 function expandHosts(text: string | undefined): string[] {
