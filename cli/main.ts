@@ -25,11 +25,7 @@ const platform: Platform = {
     return createTerminal(process.stdin, process.stdout);
   },
   piped: openPipedInput(),
-  async readStdin() {
-    const pieces: Buffer[] = [];
-    for await (const piece of process.stdin) pieces.push(Buffer.from(piece));
-    return Buffer.concat(pieces);
-  },
+  openStdin: () => process.stdin,
   onInterrupt(handler) {
     let lastMs = Number.NEGATIVE_INFINITY;
     const handleOnce = (signal: Interrupt) => {

@@ -2,8 +2,10 @@
  * `mesozoo context …`: manages the contexts (cluster addresses and credentials) in the
  * configuration file.
  */
+
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import {
   type NatsLogin,
   readAddress,
@@ -11,6 +13,7 @@ import {
   toLogin,
 } from '#runtime/nats/login/address.ts';
 import type { Credentials } from '#runtime/nats/login/servers.ts';
+import { readInput } from '../core/bounded-input.ts';
 import { resolveAddress } from '../core/config/address.ts';
 import {
   readConfigFile,
@@ -167,10 +170,12 @@ Examples:
           'BAD_ARGUMENT',
           `the context "${name}" already exists; use --replace to overwrite it`,
         );
-      const stdin = Buffer.from(
-        options.passwordStdin || options.tokenStdin ? await deps.platform.readStdin() : [],
-      );
-      const secret = stdin.toString('utf8').replace(/\r?\n$/, '');
+      const limit = { bytesMax: limits.secretsBytes, remedy: 'pass only the password or token' };
+      const stdin =
+        options.passwordStdin || options.tokenStdin
+          ? await readInput(deps.platform, '-', limit)
+          : '';
+      const secret = stdin.toString().replace(/\r?\n$/, '');
       const entry = buildEntry(command, options, secret, env);
       const config = {
         ...file.config,

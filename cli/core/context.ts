@@ -20,8 +20,8 @@ export interface Output {
 export interface Platform {
   readonly stdout: Output;
   readonly stderr: Output;
-  /** Reads stdin to its end. */
-  readStdin(): Promise<Uint8Array>;
+  /** For `readInput`, which bounds it. */
+  openStdin(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /** Stdin as a stream; undefined unless it is a pipe, socket or file. */
   readonly piped?: InputSource | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -105,7 +105,7 @@ export function createContext(platform: Platform, connection: Connection, json: 
     stderr,
     env,
     ...(platform.workingDirectory !== undefined && { workingDirectory: platform.workingDirectory }),
-    readStdin: () => platform.readStdin(),
+    openStdin: () => platform.openStdin(),
     piped: platform.piped,
     connect: (address, onProgress, options) => platform.connect(address, onProgress, options),
     onInterrupt: (handler) => platform.onInterrupt(handler),

@@ -2,7 +2,8 @@
  * Job options, which come from the command line of sbatch or srun, from SBATCH_* variables and from
  * #SBATCH lines.
  */
-import { readFileSync } from 'node:fs';
+import { limits } from '#protocol/core/limits.ts';
+import { readInputSync } from '../core/bounded-input.ts';
 import { failUsage, NO_DEBUG_OUTPUT, type SlurmContext } from './command.ts';
 import { type Option, type Options, readOptions, type Syntax } from './getopt.ts';
 
@@ -123,10 +124,8 @@ export function refuseHeterogeneousJob([operand = '']: readonly string[]): void 
 /** Reads the file that an option names. Throws BAD_ARGUMENT. */
 export function readOptionFile({ name, value }: Option): string {
   try {
-    return readFileSync(
-      name === 'export-file' && /^\d+$/.test(value) ? Number(value) : value,
-      'utf8',
-    );
+    const file = name === 'export-file' && /^\d+$/.test(value) ? Number(value) : value;
+    return readInputSync(file, { bytesMax: limits.documentBytes, remedy: 'shorten it' }).toString();
   } catch (error) {
     return failUsage(`Invalid --${name} specification: ${(error as Error).message}`);
   }

@@ -78,7 +78,7 @@ export class FakeCluster {
       env: this.env,
       ...(this.screen !== undefined && { terminal: this.screen }),
       piped: this.piped,
-      readStdin: async () => Buffer.from(this.stdin),
+      openStdin: () => [Buffer.from(this.stdin)],
       connect: async ({ url, cluster }) => {
         this.addresses.push(`${url} ${cluster}`);
         if (!this.reachable) throw new NoConnectionError(`No cluster answers at ${url}`);

@@ -71,7 +71,7 @@ async function buildBatchRequest(script: Buffer): Promise<void> {
     ...{ agentId: hostname, hostname, state: 'active', attributes: {}, total },
   }));
   const call = {
-    platform: { env: {}, readStdin: async () => script, workingDirectory },
+    platform: { env: {}, openStdin: () => [script], workingDirectory },
     commandLine: ['sbatch'],
     connect: async () => ({ call: async () => ({ agents, tasks: [] }) }),
     report: () => undefined,

@@ -1,4 +1,5 @@
 /** `mesozoo status webhook`, `heartbeat`, `mute` and `unmute`. */
+
 import { type Command, Option } from 'commander';
 import {
   type Mute,
@@ -9,7 +10,9 @@ import {
 import type { ProblemCode } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
+import { readInput } from '../../core/bounded-input.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { printResult } from '../../core/print-result.ts';
@@ -81,7 +84,9 @@ async function runReceiver(
     throw new MesozooError('BAD_ARGUMENT', 'specify either a URL or --remove');
   if (format !== undefined && word === undefined)
     throw new MesozooError('BAD_ARGUMENT', '--format belongs to a URL: specify that too');
-  const url = word === '-' ? new TextDecoder().decode(await context.readStdin()).trim() : word;
+  const limit = { bytesMax: limits.secretValueBytes, remedy: 'pass only the URL' };
+  const url =
+    word === '-' ? new TextDecoder().decode(await readInput(context, word, limit)).trim() : word;
   if (remove || url !== undefined) await call('alert.set', { receiver, url: url ?? null, format });
   const view = test
     ? await call('alert.test', { receiver }, TEST_OPTIONS)

@@ -1,8 +1,8 @@
 /** `mesozoo service ingress`: chooses the hosts that serve HTTPS, and shows the domains. */
 
-import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type {
   DomainView,
   IngressChange,
@@ -10,6 +10,7 @@ import type {
   IngressView,
 } from '#protocol/services/ingress.ts';
 import { parseCount } from '../../core/arguments.ts';
+import { readInputSync } from '../../core/bounded-input.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { printResult } from '../../core/print-result.ts';
@@ -70,9 +71,10 @@ function toChange(hosts: string[], options: IngressOptions): IngressChange {
 
 function readRoot(path: string): string {
   try {
-    return readFileSync(path, 'utf8').trim();
+    const limit = { bytesMax: limits.submissionBytes, remedy: 'name one root certificate' };
+    return readInputSync(path, limit).toString().trim();
   } catch (cause) {
-    const message = `--ca-root: cannot read ${path}: ${(cause as Error).message}`;
+    const message = `--ca-root: ${(cause as Error).message}`;
     throw new MesozooError('BAD_ARGUMENT', message, { cause });
   }
 }

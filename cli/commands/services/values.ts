@@ -1,9 +1,9 @@
 /** What `mesozoo config set` and `mesozoo secret set` have in common. */
+
 import { isUtf8 } from 'node:buffer';
-import { createReadStream } from 'node:fs';
-import { buffer } from 'node:stream/consumers';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ConfigChangeReply } from '#protocol/services/config-api.ts';
+import { readInput } from '../../core/bounded-input.ts';
 import type { Context } from '../../core/context.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type FollowOptions, followDeployment, toExitCode } from '../../services/follow.ts';
@@ -18,18 +18,12 @@ export async function readText(
   bytesMax: number,
   remedy: string,
 ): Promise<string> {
-  const refuse = (reason: string): never => {
-    throw new MesozooError('BAD_ARGUMENT', `${file === '-' ? 'stdin' : file} ${reason}`);
-  };
-  const bytes =
-    file === '-'
-      ? await context.readStdin()
-      : await buffer(createReadStream(file, { end: bytesMax })).catch((error: Error) =>
-          refuse(`cannot be read: ${error.message}`),
-        );
-  if (bytes.length > bytesMax) refuse(`has more than ${bytesMax} bytes: ${remedy}`);
-  if (!isUtf8(bytes) || bytes.includes(0)) refuse('is not UTF-8 text: encode it as base64 first');
-  return Buffer.from(bytes).toString();
+  const bytes = await readInput(context, file, { bytesMax, remedy });
+  if (isUtf8(bytes) && !bytes.includes(0)) return bytes.toString();
+  throw new MesozooError(
+    'BAD_ARGUMENT',
+    `${file === '-' ? 'stdin' : file} is not UTF-8 text: encode it as base64 first`,
+  );
 }
 
 export function formatConsumers(services: Consumers): string {

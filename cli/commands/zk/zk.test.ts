@@ -1,3 +1,4 @@
+import { basename, dirname } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
@@ -105,6 +106,50 @@ describe('zk', () => {
         ['/a/b/d', '/a/c', '/a/b'].map((path) => ({ op: 'delete', path })),
         '/a',
       ]);
+    });
+
+    /** A coord that flags only the children in `flagged`, and may not read those below /a/secret. */
+    const clusterWithTree = (tree: Set<string>, flagged: readonly string[]) => {
+      const cluster = new FakeCluster();
+      const below = (parent: string) => [...tree].filter((path) => dirname(path) === parent);
+      cluster.replies['znode.children'] = ({ path }) => {
+        if (path === '/a/secret') throw new MesozooError('NO_AUTH');
+        const own = below(String(path));
+        const changed = own.flatMap((child, at) => (flagged.includes(child) ? at : []));
+        return { children: own.map((child) => basename(child)), changed, more: false };
+      };
+      const remove = (paths: readonly string[]) => {
+        for (const [at, path] of paths.entries())
+          if (below(path).some((child) => !paths.slice(0, at).includes(child)))
+            throw new MesozooError('NOT_EMPTY');
+        for (const path of paths) tree.delete(path);
+        return {};
+      };
+      cluster.replies['znode.multi'] = ({ operations }) =>
+        remove((operations as { path: string }[]).map(({ path }) => path));
+      cluster.replies['znode.delete'] = ({ path }) => remove([String(path)]);
+      return cluster;
+    };
+
+    test('lists no leaves, unless one of their batch turns out to have children', async () => {
+      const leaves = Array.from({ length: 100 }, (_, index) => `/a/big/${index}`);
+      const tree = new Set(['/a', '/a/big', '/a/b', '/a/b/c', '/a/b/c/d', ...leaves]);
+      const cluster = clusterWithTree(tree, ['/a/big']);
+      expect((await cluster.run('zk', 'delete', '-r', '/a')).exitCode).toBe(0);
+      expect([...tree]).toEqual([]);
+      const listings = cluster.requests.filter(({ subject }) => subject === 'znode.children');
+      expect(listings.map(({ request }) => request.path)).toEqual([
+        '/a',
+        '/a/big',
+        '/a/b',
+        '/a/b/c',
+      ]);
+    });
+
+    test('deletes nothing if a subtree cannot be read', async () => {
+      const tree = new Set(['/a', '/a/b', '/a/secret', '/a/z']);
+      const result = await clusterWithTree(tree, ['/a/secret']).run('zk', 'delete', '-r', '/a');
+      expect([result.exitCode, tree.size]).toEqual([1, 4]);
     });
 
     test('names the one that cannot be deleted', async () => {

@@ -3,10 +3,12 @@
 import type { Command } from 'commander';
 import { toJsonData } from '#protocol/core/codec.ts';
 import { MesozooError, rewordError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { CallReply, CallRequest } from '#protocol/nats/calls.ts';
 import type { StatBody, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
-import { readAllPages } from '#runtime/nats/pages.ts';
+import { pages } from '#runtime/nats/pages.ts';
 import { parseInteger } from '../../core/arguments.ts';
+import { readInput } from '../../core/bounded-input.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
@@ -185,13 +187,20 @@ async function list(context: Context, options: ZkOptions, path = '/'): Promise<n
 }
 
 async function listChildren(context: Context, options: ZkOptions, path: string): Promise<string[]> {
-  const { connection } = context;
+  return (await listChildPages(context, options, { path })).flatMap(({ children }) => children);
+}
+
+async function listChildPages(
+  { connection }: Context,
+  options: ZkOptions,
+  request: { readonly path: string; readonly changedSince?: number },
+) {
   try {
     const read = (fields: object) =>
-      readAllPages(connection, 'znode.children', { path, ...fields });
-    return (await sendWithAuth(connection, options.auth, read)).children;
+      Array.fromAsync(pages(connection, 'znode.children', { ...request, ...fields }));
+    return await sendWithAuth(connection, options.auth, read);
   } catch (error) {
-    throw addPathToError(error, path);
+    throw addPathToError(error, request.path);
   }
 }
 
@@ -300,24 +309,37 @@ async function remove(
     await requestZnode(context, options, 'znode.multi', {
       operations: [{ op: 'check', path, version }],
     });
-  if (recursive === true) await removeDescendants(context, options, path);
+  if (recursive === true) await removeDescendants(context, options, [path]);
   await requestZnode(context, options, 'znode.delete', { path, version });
   return exitCodes.ok;
 }
 
-async function removeDescendants(context: Context, options: ZkOptions, top: string): Promise<void> {
-  const paths = await listDescendants(context, options, top);
+/** Lists before it deletes, so that a subtree which the caller may not read stops it with nothing lost. */
+async function removeDescendants(
+  context: Context,
+  options: ZkOptions,
+  tops: readonly string[],
+): Promise<void> {
+  const { paths, unlisted } = await listDescendants(context, options, tops);
+  const tryDelete = (batch: readonly string[]) =>
+    requestZnode(context, options, 'znode.multi', {
+      operations: batch.map((path) => ({ op: 'delete', path }) as const),
+    }).then(
+      () => true,
+      (error) => {
+        if (error instanceof MesozooError && error.definite) return false;
+        throw error;
+      },
+    );
   for (let start = 0; start < paths.length; start += BATCH_SIZE) {
     const batch = paths.slice(start, start + BATCH_SIZE);
-    const operations = batch.map((path) => ({ op: 'delete', path }) as const);
-    try {
-      await requestZnode(context, options, 'znode.multi', { operations });
-    } catch (error) {
-      if (!(error instanceof MesozooError && error.definite)) throw error;
-      // The multi failed as a whole. Delete one by one, so that the error names the znode.
-      for (const path of batch)
-        await requestZnode(context, options, 'znode.delete', { path }).catch(ignoreNoNode);
-    }
+    if (await tryDelete(batch)) continue;
+    const presumedLeaves = batch.filter((path) => unlisted.has(path));
+    await removeDescendants(context, options, presumedLeaves);
+    if (presumedLeaves.length > 0 && (await tryDelete(batch))) continue;
+    // A multi fails as a whole. Delete one by one, so that the error names the znode.
+    for (const path of batch)
+      await requestZnode(context, options, 'znode.delete', { path }).catch(ignoreNoNode);
   }
 }
 
@@ -327,23 +349,36 @@ function ignoreNoNode(error: unknown): [] {
   throw error;
 }
 
-/** Lists all descendants, children before their parents. */
-async function listDescendants(
-  context: Context,
-  options: ZkOptions,
-  top: string,
-): Promise<string[]> {
-  const paths = [top];
-  for (let visited = 0; visited < paths.length; ) {
-    const batch = paths.slice(visited, visited + BATCH_SIZE);
+/**
+ * Lists descendants, children before their parents. It does not look into the `unlisted` ones, whose
+ * subtrees are small and readable: most are leaves, and each would cost a request.
+ */
+async function listDescendants(context: Context, options: ZkOptions, tops: readonly string[]) {
+  const paths: string[] = [];
+  const unlisted = new Set<string>();
+  const parents = [...tops];
+  // Nothing has changed since this zxid, so `changed` has only the large and unreadable subtrees.
+  const changedSince = Number.MAX_SAFE_INTEGER;
+  for (let visited = 0; visited < parents.length; ) {
+    const batch = parents.slice(visited, visited + BATCH_SIZE);
     visited += batch.length;
-    const names = await Promise.all(
-      batch.map((path) => listChildren(context, options, path).catch(ignoreNoNode)),
+    const listings = await Promise.all(
+      batch.map((path) =>
+        listChildPages(context, options, { path, changedSince }).catch(ignoreNoNode),
+      ),
     );
-    for (const [index, path] of batch.entries())
-      for (const name of names[index]!) paths.push(`${path === '/' ? '' : path}/${name}`);
+    for (const [index, parent] of batch.entries())
+      for (const { children, changed } of listings[index]!) {
+        const own = children.map((name) => `${parent === '/' ? '' : parent}/${name}`);
+        const mustList = new Set(changed ?? own.keys());
+        for (const [position, path] of own.entries()) {
+          paths.push(path);
+          if (mustList.has(position)) parents.push(path);
+          else unlisted.add(path);
+        }
+      }
   }
-  return paths.slice(1).reverse();
+  return { paths: paths.reverse(), unlisted };
 }
 
 async function acl(
@@ -368,5 +403,6 @@ async function acl(
 }
 
 export async function readData(context: Context, data: string): Promise<Uint8Array> {
-  return data === '-' ? context.readStdin() : Buffer.from(data);
+  const limit = { bytesMax: limits.znodeDataBytes, remedy: 'a znode cannot hold more' };
+  return data === '-' ? readInput(context, data, limit) : Buffer.from(data);
 }

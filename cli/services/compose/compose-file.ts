@@ -1,4 +1,5 @@
 /** Has `docker compose config` read a Compose file, and turns the result into a service file. */
+
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -6,8 +7,9 @@ import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { quoteShellWordIfNeeded } from '#protocol/core/shell-quote.ts';
+import { readInput } from '../../core/bounded-input.ts';
 import type { Platform } from '../../core/context.ts';
-import { formatIssue } from '../../tasks/jobs/document.ts';
+import { documentLimit, formatIssue } from '../../tasks/jobs/document.ts';
 import { ServiceFile } from '../file/service-file.ts';
 import { parseAssignment, type VariableOptions } from '../file/variables.ts';
 import { listLocalImages } from './container-rules.ts';
@@ -46,7 +48,8 @@ export class ComposeFile {
 
   /** `-` is stdin. */
   static async open(path: string, platform: Platform, options: ComposeOptions) {
-    return new ComposeFile(path, platform, options, path === '-' ? await platform.readStdin() : '');
+    const input = path === '-' ? await readInput(platform, path, documentLimit) : '';
+    return new ComposeFile(path, platform, options, input);
   }
 
   private constructor(

@@ -2,6 +2,7 @@
  * Turns a service file into requests. Nothing of the caller's environment or directory is added
  * unless the file names it, so one file gives one version from any shell.
  */
+
 import { dirname, resolve } from 'node:path';
 import { isScalar, parseDocument } from 'yaml';
 import { z } from 'zod';
@@ -11,14 +12,15 @@ import { buildApplicationSchema, fileHeader } from '#protocol/services/service-f
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import type { ServiceSchedulesInput } from '#protocol/services/spec/commands.ts';
 import { serviceNamePattern, toFullName, toShortName } from '#protocol/services/spec/names.ts';
+import { readInput } from '../../core/bounded-input.ts';
 import type { Platform } from '../../core/context.ts';
 import {
   decodeText,
+  documentLimit,
   type FieldIssue,
   findLine,
   formatIssue,
   parseFields,
-  readText,
 } from '../../tasks/jobs/document.ts';
 import { findLiteralReferences, locateRefusal, mayBeCompose } from './issues.ts';
 import { readSchedules } from './schedule-reader.ts';
@@ -64,7 +66,7 @@ export class ServiceFile {
 
   /** `-` is stdin. Throws BAD_ARGUMENT, naming the file, and the line and field of each error. */
   static async open(path: string, platform: Platform, options: VariableOptions) {
-    const text = path === '-' ? decodeText(await platform.readStdin()) : readText(path);
+    const text = decodeText(await readInput(platform, path, documentLimit));
     return new ServiceFile(path, text, options);
   }
 

@@ -1,9 +1,11 @@
 /** sbatch(1): submits a script. */
-import { readFileSync } from 'node:fs';
+
 import { basename, resolve } from 'node:path';
+import { limits } from '#protocol/core/limits.ts';
 import { fillPattern } from '#protocol/tasks/spec/file-patterns.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { readInput } from '../../core/bounded-input.ts';
 import { followTask } from '../../tasks/stream.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
@@ -78,15 +80,14 @@ async function readScript(
   if (wrap !== undefined && path !== undefined)
     failUsage('Script arguments not permitted with --wrap option');
   if (wrap !== undefined) return Buffer.from(`#!/bin/sh\n${wrap}\n`);
-  let script: Buffer;
-  try {
-    script =
-      path === undefined || path === '/dev/stdin'
-        ? Buffer.from(await platform.readStdin())
-        : readFileSync(path);
-  } catch (error) {
-    failUsage(`Unable to open file ${path}: ${(error as Error).message}`);
-  }
+  const file = path === undefined || path === '/dev/stdin' ? '-' : path.replace(/^-$/, './-');
+  const limit = {
+    bytesMax: limits.submissionBytes,
+    remedy: 'move its data to a shared file system',
+  };
+  const script = await readInput(platform, file, limit).catch(({ cause, message }: Error) =>
+    failUsage(cause ? `Unable to open file ${path}: ${(cause as Error).message}` : message),
+  );
   if (script.length === 0) failUsage('Batch script is empty!');
   if (script.toString('latin1', 0, 2) !== '#!')
     failUsage(

@@ -2,12 +2,13 @@
  * Parses the array options of `submit`: `--array 1-500%20`, `--each FILE`, and `::: a b c` after
  * the command.
  */
-import { readFileSync } from 'node:fs';
+
 import { InvalidArgumentError } from 'commander';
 import { limits } from '#protocol/core/limits.ts';
 import { findPlaceholders } from '#protocol/tasks/arrays/array-values.ts';
 import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { readInputSync } from '../../core/bounded-input.ts';
 
 type ArrayInput = NonNullable<SubmitInput['array']>;
 
@@ -36,11 +37,13 @@ export function parseArrayOption(text: string): ArrayInput {
 
 /** Reads the non-empty lines of a file; `-` means stdin. */
 export function readLines(file: string): readonly string[] {
+  // A request is much smaller, but its refusal can name the number of lines.
+  const limit = { bytesMax: limits.documentBytes, remedy: 'let each element read its own line' };
   let text: string;
   try {
-    text = readFileSync(file === '-' ? 0 : file, 'utf8');
+    text = readInputSync(file === '-' ? 0 : file, limit).toString();
   } catch (error) {
-    throw new InvalidArgumentError(`Cannot read the file: ${(error as Error).message}.`);
+    throw new InvalidArgumentError(`${(error as Error).message}.`);
   }
   const lines = text
     .replace(/^\uFEFF/, '')

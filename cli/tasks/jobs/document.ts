@@ -1,8 +1,10 @@
 /** Reads the YAML or JSON of job files and service files. All errors are BAD_ARGUMENT. */
-import { readFileSync } from 'node:fs';
+
 import { isAlias, isMap, isNode, isSeq, parseDocument } from 'yaml';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { extensionKey } from '#protocol/tasks/job-file.ts';
+import { type InputLimit, readInputSync } from '../../core/bounded-input.ts';
 
 export interface FieldIssue {
   readonly path: readonly PropertyKey[];
@@ -15,12 +17,13 @@ export interface FieldIssue {
  */
 const ALIASES_MAX = 100_000;
 
+export const documentLimit: InputLimit = {
+  bytesMax: limits.documentBytes,
+  remedy: 'split it into several files',
+};
+
 export function readText(path: string): string {
-  try {
-    return decodeText(readFileSync(path));
-  } catch (cause) {
-    throw badArgument(`${path} cannot be read: ${(cause as Error).message}`, cause);
-  }
+  return decodeText(readInputSync(path, documentLimit));
 }
 
 /** The decoder drops a byte order mark. PowerShell writes UTF-16 with one. */

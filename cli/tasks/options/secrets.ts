@@ -2,10 +2,12 @@
  * `--secret NAME`, `--secret NAME=@FILE` and `--secret NAME=secret:shop/db-password`. Values come from
  * the environment, a file or the cluster, so they never appear in `ps` or the shell history.
  */
-import { readFileSync } from 'node:fs';
+
 import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { NamedSecret } from '#protocol/tasks/spec/named-secrets.ts';
 import { SECRET_PREFIX, SECRET_RECOGNISED_LENGTH } from '#protocol/tasks/spec/task-secrets.ts';
+import { readInputSync } from '../../core/bounded-input.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -83,11 +85,15 @@ function readSecretFile(
       name,
       `other users of this host can see command-line arguments; export the variable, or read it from a file: ${name}=@FILE, or from the cluster: ${name}=secret:NAME`,
     );
+  const limit = { bytesMax: limits.secretsBytes, remedy: "a task's secrets cannot be longer" };
   let bytes: Buffer;
   try {
-    bytes = readFileSync(resolvePath(source.slice(1)));
-  } catch (cause) {
-    throw invalidSecret(name, `cannot read the file (${(cause as NodeJS.ErrnoException).code})`);
+    bytes = readInputSync(resolvePath(source.slice(1)), limit);
+  } catch (error) {
+    // The name of a file that does not exist may be a password that begins with @.
+    const { cause, message } = error as Error;
+    const { code } = (cause ?? {}) as NodeJS.ErrnoException;
+    throw invalidSecret(name, cause ? `cannot read the file (${code})` : message);
   }
   const text = bytes.toString();
   if (text.includes('\0') || !Buffer.from(text).equals(bytes))

@@ -4,7 +4,7 @@
  */
 
 import { isUtf8 } from 'node:buffer';
-import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, isAbsolute, join, normalize, resolve } from 'node:path';
 import { TASK_TOKEN_VARIABLE } from '#protocol/agents/task-relay.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -13,6 +13,7 @@ import { MPI_GUARD_VARIABLES } from '#protocol/tasks/spec/mpi.ts';
 import { SECRET_NAMES_VARIABLE } from '#protocol/tasks/spec/task-secrets.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { readRandomBytes } from '#runtime/basics/entropy.ts';
+import { readInputSync } from '../../core/bounded-input.ts';
 import type { Platform, WorkingDirectory } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { keptMarkers } from '../requests.ts';
@@ -266,7 +267,8 @@ function readFileContent(source: string, label: string): Omit<File, 'path'> {
     );
   let bytes: Buffer;
   try {
-    bytes = readFileSync(source);
+    const remedy = 'put it on a shared file system';
+    bytes = readInputSync(source, { bytesMax: limits.submissionBytes, remedy });
   } catch (cause) {
     throw invalid((cause as Error).message, cause);
   }
