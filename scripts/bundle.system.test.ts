@@ -117,6 +117,8 @@ describe('the bundle', () => {
         readFileSync(file, 'utf8').match(/(?<!: async \(\) => \(await )import\(.*\)/g) ?? [],
     );
     expect(others).toEqual([
+      // Only `up` loads it, which has that option.
+      "import('#supervisor/start/earlier-release.ts')).readUpArguments(args)",
       "import('#supervisor/config/options.ts')",
       "import('#supervisor/upgrade/handover.ts')",
     ]);
