@@ -20,6 +20,7 @@ import type { UserStore } from '../auth/user-store.ts';
 import { IDLE_TICKS, type MasterTiming } from '../config/options.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
+import type { SuspectHostTracker } from '../launches/suspect-hosts.ts';
 import type { Agent } from '../model/agent.ts';
 import { isConnected, isOverdue, isUnhealthy } from '../model/agent.ts';
 import type { Launch, TransitionDetails } from '../model/launch.ts';
@@ -46,6 +47,7 @@ export interface LivenessMonitorDeps {
   readonly timing: MasterTiming;
   readonly agents: AgentRegistry;
   readonly hostFailures: HostFailureTracker;
+  readonly suspects: SuspectHostTracker;
   readonly ledger: Ledger;
   readonly offers: OfferManager;
   readonly eventBus: EventBus;
@@ -348,6 +350,8 @@ export class LivenessMonitor {
     // Every pong repeats these values, so we act only on a change. Offers are rescinded only if the
     // agent has less than before.
     const hasSameScope = fault?.scope === agent.fault?.scope;
+    if (isUnhealthy(agent) && fault === undefined)
+      this.deps.suspects.onRepaired(agent.info!.hostname);
     // The decoder admits further fields, which must not reach clients.
     agent.fault = fault && { scope: fault.scope, reason: fault.reason, sinceMs: fault.sinceMs };
     if (hasSameScope && JSON.stringify(externallyUsed) === JSON.stringify(agent.externallyUsed))

@@ -168,6 +168,15 @@ export class SuspectHostTracker implements SuspectHosts {
       if (suspicion.hostname === hostname) this.remove(suspicion);
   }
 
+  /**
+   * The host's health check passes again, so its fault explains the failures. A named host stays so,
+   * because its problem has the tasks to retry.
+   */
+  onRepaired(hostname: string): void {
+    for (const suspicion of this.list())
+      if (suspicion.hostname === hostname && !suspicion.isNamed) this.remove(suspicion);
+  }
+
   /** Names hosts, ends the pauses that are over, and covers the agents that have registered since. */
   tick(listRunningBeside: (run: JobRun) => Iterable<JobRun>): void {
     const nowMs = this.clock.monotonicMs();

@@ -12,9 +12,10 @@ it('a node that cannot open output files costs no job, even with --no-requeue', 
   const lines = await shell(`${SETUP} touch n1
     id=$(sbatch --parsable --no-requeue -a 1-12 -o %N/%a --wrap 'echo $SLURM_ARRAY_TASK_ID >>runs; sleep 1')
     mesozoo wait $id >/dev/null 2>&1; wc -l <runs
-    mesozoo status >status 2>&1 || echo $?; grep -om1 'host n1 cannot start some tasks' status
-    scontrol update NodeName=n1 State=RESUME; mesozoo status >/dev/null`);
-  expect(lines).toEqual(['12', '4', 'host n1 cannot start some tasks']);
+    mesozoo status >status 2>&1; echo $?; grep -om1 'host n1 cannot start some tasks' status
+    scontrol update NodeName=n1 State=RESUME; mesozoo status 2>&1 | grep 'cannot start' || true`);
+  // One user's path is a warning, and leaves the cluster healthy.
+  expect(lines).toEqual(['12', '0', 'host n1 cannot start some tasks']);
 }, 300_000);
 
 it('a job that fails by itself runs as often as its owner wrote, and releases no afterok job', async () => {

@@ -205,19 +205,21 @@ describe('Images on a shared cluster', { timeout }, () => {
   });
 });
 
-test('a job whose step loses its home on another node runs again', { timeout }, async () => {
+test('a job whose step loses its home on another node fails, and starts only once', {
+  timeout,
+}, async () => {
   const script =
     'srun sh -c "echo >begun\\$SLURM_PROCID; until [ -e go ]; do sleep 1; done; cat ~/go"';
-  const job = await head.runOk(`sbatch --parsable -N2 --wrap 'hostname >first; ${script}'`, 'bob');
+  const job = await head.runOk(`sbatch --parsable -N2 --wrap 'hostname >>first; ${script}'`, 'bob');
   const first = await head.runOk('until [ -e begun1 ]; do sleep 1; done; cat first', 'bob');
   const [sound, broken] = first === 'head' ? [head, gpu1] : [gpu1, head];
   await broken.runOk('umount --lazy /home');
   await sound.runOk('touch go', 'bob');
   await expect
-    .poll(() => head.runOk(`squeue -h -j ${job} -o %T`), { timeout: 120_000, interval: 1000 })
-    .toBe('PENDING');
+    .poll(() => head.runOk(`sacct -XnP -j ${job} -o State`), { timeout: 120_000, interval: 1000 })
+    .toBe('FAILED');
   await broken.mount();
-  await head.runOk(`mesozoo wait ${job}`);
+  expect(await head.runOk('cat first', 'bob')).toBe(first);
 });
 
 test('status names the full disk of the only server', { timeout }, async () => {
