@@ -59,6 +59,28 @@ test.each([20, 2000])('a task that writes %i MiB/s is stopped, and no larger one
   expect(rotation.start.mock.calls).toEqual([['runaway.1', MIB]]);
 });
 
+test('a runaway is stopped although it takes most of the space during a measurement', () => {
+  const { world, launch, getLast, countFreeBytes } = start();
+  const { processes } = world;
+  const grow = (bytes: number) =>
+    processes.sandboxBytes.set('runaway.1', processes.sandboxBytes.get('runaway.1')! + bytes);
+  launch('large.1', 12_000);
+  launch('runaway.1');
+  world.run(60_000);
+  const measure = processes.measureSandboxes.bind(processes);
+  let hasMeasured = false;
+  vi.spyOn(processes, 'measureSandboxes').mockImplementationOnce((...args) => {
+    grow(countFreeBytes() - 1100 * MIB);
+    hasMeasured = true;
+    measure(...args);
+  });
+  for (; !hasMeasured; world.run(STEP_MS)) grow(5 * MIB);
+  grow(countFreeBytes());
+  world.run(5000);
+  expect(getLast('runaway.1')?.reason).toBe('REASON_CONTAINER_LIMITATION_DISK');
+  expect(getLast('large.1')?.state).toBe('TASK_RUNNING');
+});
+
 test('no task is stopped for what another program writes, or within its requested disk', () => {
   for (const writer of ['another program', 'requested.1']) {
     const { world, launch, write, getLast } = start();

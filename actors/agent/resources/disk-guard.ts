@@ -122,7 +122,7 @@ export class DiskGuard {
   }
 
   private measure(reading: Reading, bytesPerMs: number): void {
-    const { processes, attempts } = this.deps;
+    const { processes, attempts, files } = this.deps;
     const running = [...attempts.live()].filter(({ started }) => started !== undefined);
     const onMeasured = (bytes: ReadonlyMap<string, number>): void => {
       const before = this.measured ?? reading;
@@ -131,7 +131,10 @@ export class DiskGuard {
         const size = bytes.get(attempt.attemptId);
         if (size !== undefined) sizes.set(attempt, this.compare(attempt, size, before));
       }
-      this.measured = { ...reading, sizes };
+      // On a busy host, the sizes are much later than the reading. What they already include must
+      // not count again at the next measurement, as space that something else has taken.
+      const { freeBytes } = files!.measureDisk() ?? reading;
+      this.measured = { ...reading, freeBytes, sizes };
       this.isMeasuring = false;
       this.stopFillers(sizes, before.freeBytes - reading.freeBytes, bytesPerMs);
     };
