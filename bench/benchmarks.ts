@@ -89,6 +89,11 @@ export const benchmarks: readonly Benchmark[] = [
     measures: 'ps, squeue and submit with short and long queues, beside the previous release',
   },
   {
+    name: 'bytes',
+    file: 'bytes/main.ts',
+    measures: 'long output and many small files, beside cat, cp and the previous release',
+  },
+  {
     name: 'history',
     file: 'history/main.ts',
     measures: 'three years of jobs: disk and sacct, beside slurmdbd and the previous release',

@@ -49,6 +49,9 @@ import {
 import { killUnlessEnded, SUBMIT, submitTask, waitForResults } from './tasks/requests.ts';
 import { watchTaskEvents } from './tasks/stream.ts';
 
+/** A loop that is this far behind stops the reading of a task's output. */
+const UNREAD_ITEMS_MAX = 8;
+
 export type { ErrorCode } from '#protocol/core/errors.ts';
 export type { TaskState } from '#protocol/tasks/task-states.ts';
 export type * from './client-types.ts';
@@ -141,10 +144,11 @@ class TaskClient implements Client {
 
   follow(task: TaskReference, { stream, rank, signal: outer }: OutputOptions = {}) {
     const streams = stream ? [stream] : (['stdout', 'stderr'] as const);
-    return this.iterate<OutputChunk>(async (emit, connection, signal) => {
+    return this.iterate<OutputChunk>(async (emit, connection, signal, waitForReader) => {
       // Subjects contain the id, and not the number.
       const { taskId } = await getTask(connection, task);
-      await readOutput(connection, taskId, { streams, rank, signal, untilEnd: true }, emit);
+      const options = { streams, rank, signal, untilEnd: true };
+      await readOutput(connection, taskId, options, emit, waitForReader);
     }, outer);
   }
 
@@ -290,17 +294,35 @@ class TaskClient implements Client {
 
   /** Starts `run` at once, and buffers what it emits. Leaving the loop aborts it. */
   private iterate<Item>(
-    run: (emit: (item: Item) => void, connection: Connection, signal: AbortSignal) => Promise<void>,
+    run: (
+      emit: (item: Item) => void,
+      connection: Connection,
+      signal: AbortSignal,
+      waitForReader: () => Promise<void> | undefined,
+    ) => Promise<void>,
     outer: AbortSignal | undefined,
     endsWithClient = false,
   ): AsyncIterable<Item> {
     // An error after the loop has been left must not be thrown as unhandled.
     const emitter = new EventEmitter().on('error', () => undefined);
-    const items = on(emitter, 'item', { close: ['end'] });
+    let paused: Promise<void> | undefined;
+    // `on` calls these two when too many items wait, and when they have been taken.
+    const pause = () => {
+      paused = new Promise((resolve) => emitter.once('resume', resolve));
+    };
+    const resume = () => {
+      paused = undefined;
+      emitter.emit('resume');
+    };
+    const items = on(Object.assign(emitter, { pause, resume }), 'item', {
+      close: ['end'],
+      highWaterMark: UNREAD_ITEMS_MAX,
+      lowWaterMark: 2,
+    });
     const left = new AbortController();
     const emit = (item: Item) => void emitter.emit('item', item);
     this.read(
-      (connection, signal) => run(emit, connection, signal),
+      (connection, signal) => run(emit, connection, signal, () => paused),
       AbortSignal.any(outer ? [outer, left.signal] : [left.signal]),
     ).then(
       () => emitter.emit('end'),

@@ -9,6 +9,8 @@ import type {
   ConnectTimeouts,
 } from '#runtime/nats/client-connection.ts';
 
+const UNREAD_BYTES_MAX = 1024 * 1024;
+
 export interface Output {
   write(text: string | Uint8Array, onFlushed?: () => void): unknown;
   /** Bytes that are buffered and not yet flushed. */
@@ -126,6 +128,15 @@ export function createContext(platform: Platform, connection: Connection, json: 
 /** Resolves when all output is written. Without this, a slow reader such as `less` fills our memory. */
 export async function waitForFlush(output: Output): Promise<void> {
   if (output.writableLength) await new Promise<void>((resolve) => output.write('', resolve));
+}
+
+/** Returns undefined while stdout and stderr take more, and otherwise a promise for that time. */
+export function waitForReader({
+  stdout,
+  stderr,
+}: Pick<Platform, 'stdout' | 'stderr'>): Promise<void> | undefined {
+  const full = [stdout, stderr].find(({ writableLength = 0 }) => writableLength > UNREAD_BYTES_MAX);
+  return full && waitForFlush(full);
 }
 
 /** Resolves at the first Ctrl-C or SIGTERM. */

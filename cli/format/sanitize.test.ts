@@ -49,6 +49,6 @@ test('tables and lines remove untrusted escape sequences, but keep their own col
   );
   printer.changed({ ...task, message: evil });
   // A task's own output is passed through unchanged.
-  printer.line({ name: 'n', taskId: 't' } as never, 'stdout', `${esc}[1mbold`);
+  printer.lines({ name: 'n', taskId: 't' } as never, 'stdout', [`${esc}[1mbold`]);
   expect(lines).toEqual([`n  TASK_FAILED ${shown}`, `n  │ ${esc}[1mbold`]);
 });

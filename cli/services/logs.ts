@@ -4,7 +4,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import { formatEnd } from '#protocol/services/service-alerts.ts';
 import type { InstanceEnd, InstanceView, ServiceStatus } from '#protocol/services/service-views.ts';
-import type { Context } from '../core/context.ts';
+import { type Context, waitForReader } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { followTask, type Stream } from '../tasks/stream.ts';
 import { formatMessage } from './format.ts';
@@ -125,7 +125,10 @@ export async function readLines(
       taskId,
       { streams, tail, signal, untilEnd: signal !== undefined },
       {
-        line: onLine,
+        lines: (stream, lines) => {
+          for (const line of lines) onLine(stream, line);
+        },
+        waitForReader: () => waitForReader(context),
         changed: ({ request, number }) => {
           if (request.output)
             context.report(`mesozoo: for output files, see: mesozoo logs ${number}`);

@@ -5,7 +5,12 @@ import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { followTask, type TaskStreamOptions, watchTaskEvents } from './stream.ts';
+import {
+  followTask,
+  type TaskStreamHandlers,
+  type TaskStreamOptions,
+  watchTaskEvents,
+} from './stream.ts';
 
 /** The first and the final state come from requests, which are repeated if they are lost. */
 export async function followEvents(
@@ -60,6 +65,7 @@ export async function readOutput(
   taskId: string,
   options: TaskStreamOptions,
   emit: (chunk: { stream: 'stdout' | 'stderr'; data: Uint8Array; droppedBytes?: number }) => void,
+  waitForReader?: TaskStreamHandlers['waitForReader'],
 ): Promise<void> {
   let missed: MesozooError | undefined;
   await followTask(
@@ -68,6 +74,7 @@ export async function readOutput(
     { ...options, waitsForOutput: options.untilEnd },
     {
       output: (stream, data) => emit({ stream, data }),
+      waitForReader,
       dropped: (stream, droppedBytes) => {
         emit({ stream, data: new Uint8Array(0), droppedBytes });
         missed = new MesozooError(

@@ -2,8 +2,9 @@
  * Follows one task: its state changes, and its output with each byte delivered once and in order.
  *
  * The fast path is the chunks that the agent publishes while this client holds a follow lease. Gaps
- * (output from before the lease, or lost chunks) are filled with `task.output` requests. Events can
- * be lost too, so the task is also polled.
+ * (output from before the lease, lost chunks, or those that a slow reader had no room for) are filled
+ * with `task.output` requests, and long ones from the agent. Events can be lost too, so the task is
+ * also polled.
  */
 
 import { decodeEvent } from '#actors/client/request-client.ts';
@@ -18,6 +19,7 @@ import type { Connection } from '#runtime/nats/client-connection.ts';
 import { LineSplitter } from '../format/line-splitter.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
 import { sanitize } from '../format/sanitize.ts';
+import { DirectOutput } from './direct-output.ts';
 
 export type Stream = 'stdout' | 'stderr';
 
@@ -25,8 +27,10 @@ export interface TaskStreamHandlers {
   /** Called for the initial state and for each change. */
   changed?(task: TaskView): void;
   output?(stream: Stream, bytes: Uint8Array): void;
-  /** Called for each line of output, without its newline. */
-  line?(stream: Stream, text: string): void;
+  /** Called with the next lines of output, without their newlines. */
+  lines?(stream: Stream, lines: readonly string[]): void;
+  /** Returns a promise if the reader is behind. No output is read until it resolves. */
+  waitForReader?(): Promise<void> | undefined;
   /** Called for a gap: the agent has already discarded this many bytes. */
   dropped?(stream: Stream, bytes: number): void;
   /** Called if the task has run but its output could not be read on the last try. */
@@ -122,7 +126,10 @@ class TaskStream {
   private readonly subscriptions: { unsubscribe(): void }[] = [];
   private readonly offsets: Record<Stream, number> = { stdout: 0, stderr: 0 };
   private readonly lines = new Map<Stream, LineSplitter>();
+  private readonly direct: DirectOutput;
   private attemptId: string | undefined;
+  /** Reads name the attempt, because the task may start again while a slow reader catches up. */
+  private attemptNumber: number | undefined;
   /** Streams whose existing output has yet to be skipped (`tail`). */
   private readonly skipped = new Set<Stream>();
   private reportedState = '';
@@ -144,9 +151,10 @@ class TaskStream {
     this.options = options;
     this.rank = options.rank ?? 0;
     this.handlers = handlers;
+    this.direct = new DirectOutput(connection, taskId, this.rank);
     for (const stream of options.streams) {
       if (options.tail !== undefined) this.skipped.add(stream);
-      if (handlers.line !== undefined) this.lines.set(stream, new LineSplitter());
+      if (handlers.lines !== undefined) this.lines.set(stream, new LineSplitter());
     }
     if (!options.untilEnd) return;
     const { transport } = connection.ports;
@@ -167,8 +175,7 @@ class TaskStream {
   }
 
   flushLines(): void {
-    for (const [stream, lines] of this.lines)
-      for (const line of lines.flush()) this.handlers.line!(stream, line);
+    for (const [stream, splitter] of this.lines) this.deliverLines(stream, splitter.flush());
   }
 
   async readAll(): Promise<void> {
@@ -214,6 +221,7 @@ class TaskStream {
     const attemptId = (task.attempt?.ranks?.[this.rank] ?? task.attempt)?.attemptId;
     if (attemptId === undefined || attemptId === this.attemptId) return;
     this.attemptId = attemptId;
+    this.attemptNumber = task.attempts;
     this.offsets.stdout = 0;
     this.offsets.stderr = 0;
   }
@@ -240,7 +248,9 @@ class TaskStream {
   private receiveChunk(stream: Stream, chunk: OutputChunk): void {
     // The chunk belongs to another attempt than the one we know, or an earlier chunk was lost.
     // Delivering it would break the order, so we drop it and poll now, which reads what is missing.
-    if (chunk.attemptId !== this.attemptId || chunk.offset > this.offsets[stream]) {
+    // So we do if the reader is behind.
+    const isOutOfOrder = chunk.attemptId !== this.attemptId || chunk.offset > this.offsets[stream];
+    if (isOutOfOrder || this.handlers.waitForReader?.() !== undefined) {
       this.wakeUp();
       return;
     }
@@ -254,7 +264,11 @@ class TaskStream {
     if (fresh.length === 0) return;
     this.offsets[stream] += fresh.length;
     this.handlers.output?.(stream, fresh);
-    for (const line of this.lines.get(stream)?.add(fresh) ?? []) this.handlers.line!(stream, line);
+    this.deliverLines(stream, this.lines.get(stream)?.add(fresh) ?? []);
+  }
+
+  private deliverLines(stream: Stream, lines: readonly string[]): void {
+    if (lines.length > 0) this.handlers.lines!(stream, lines);
   }
 
   /** Rejects while no output can be read. The stream then stays in `skipped` for the next try. */
@@ -283,7 +297,7 @@ class TaskStream {
   }
 
   private read(stream: Stream, offset: number, length?: number): Promise<TaskReplies['output']> {
-    const { attempt } = this.options;
+    const { attempt = this.attemptNumber } = this.options;
     const request = {
       taskId: this.taskId,
       stream,
@@ -296,17 +310,20 @@ class TaskStream {
   }
 
   /**
-   * Reads from the current offset to the end. Chunks may arrive concurrently; overlapping bytes are
-   * delivered once.
+   * Reads from the current offset to the present end, which a task that writes faster than we read
+   * does not move. Chunks may arrive concurrently; overlapping bytes are delivered once.
    */
   private async readNewOutput(
     stream: Stream,
     isExpected: boolean,
-    waitsForOutput = false,
+    isResult = false,
   ): Promise<void> {
     const { clock } = this.connection.ports;
-    for (;;) {
-      const attemptId = this.attemptId;
+    let end = Number.POSITIVE_INFINITY;
+    let waitsForOutput = isResult;
+    while (this.offsets[stream] < end) {
+      await this.handlers.waitForReader?.();
+      if (this.options.signal?.aborted) return;
       let reply: TaskReplies['output'];
       try {
         if (this.skipped.has(stream)) await this.skipToTail(stream);
@@ -324,7 +341,6 @@ class TaskStream {
         if (isExpected) this.handlers.missed?.(error);
         return;
       }
-      if (attemptId !== this.attemptId) return;
       this.unavailableSinceMs = undefined;
       // The agent keeps only the end of rotated output, and has discarded the bytes we asked for.
       if (reply.offset > this.offsets[stream]) {
@@ -333,7 +349,25 @@ class TaskStream {
       }
       const read = decodeReplyData(reply);
       this.deliver(stream, read, reply.offset);
-      if (this.offsets[stream] >= reply.size || read.length === 0) return;
+      if (read.length === 0) return;
+      // A caller that has printed a part cannot start again.
+      waitsForOutput ||= isExpected;
+      end = Math.min(end, reply.size);
+      if (reply.size > end) this.isWakePending = true;
+      if (this.offsets[stream] < end) await this.readFromAgent(stream, end);
+    }
+  }
+
+  private async readFromAgent(stream: Stream, to: number): Promise<void> {
+    await this.handlers.waitForReader?.();
+    // The agent's grant is for the last attempt.
+    if ((this.options.attempt ?? this.attemptNumber) !== this.attemptNumber) return;
+    let from = this.offsets[stream];
+    for await (const data of this.direct.read({ attemptId: this.attemptId, stream, from, to })) {
+      if (this.options.signal?.aborted) return;
+      this.deliver(stream, data, from);
+      from += data.length;
+      await this.handlers.waitForReader?.();
     }
   }
 

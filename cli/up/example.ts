@@ -68,7 +68,9 @@ async function followAndPrint(
     {
       changed: (view) =>
         print(`${formatState(view.state, terminal.coloured)} ${formatFailure(view)}`.trimEnd()),
-      line: (_, text) => print(terminal.dim(`| ${text}`)),
+      lines: (_, lines) => {
+        for (const line of lines) print(terminal.dim(`| ${line}`));
+      },
     },
   );
   return task.state === 'TASK_FINISHED';

@@ -125,6 +125,8 @@ export const limits = {
   fileChunkBytes: 2 * 1024 * 1024,
   /** Fits into a message even as JSON text, where one byte may take six characters. */
   fileChunkOverNatsBytes: 160 * 1024,
+  /** The same in MessagePack, and the most that a reply with several files has. */
+  rawChunkBytes: 512 * 1024,
   /** Concurrent file requests at one agent; each holds a chunk in memory. */
   concurrentFileRequests: 32,
   /** The lifetime of a file access grant, and the longest that a transfer may take. */

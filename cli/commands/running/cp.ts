@@ -10,7 +10,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { toFileError } from '#runtime/agent/file-readers/file-errors.ts';
-import { readChunks } from '#runtime/agent/task-files/client.ts';
+import { readChunks } from '#runtime/agent/task-files/chunks.ts';
 import { parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';

@@ -8,7 +8,7 @@ import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { abbreviateIds, abbreviateTaskIds } from '../../core/abbreviate.ts';
 import { collectStates, parseCount, parseInteger } from '../../core/arguments.ts';
-import type { Context } from '../../core/context.ts';
+import { type Context, waitForReader } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
@@ -136,6 +136,7 @@ async function printOutput(
       } else if (options.both === true && stream === 'stderr') context.stderr.write(bytes);
       else context.print(bytes);
     },
+    waitForReader: () => waitForReader(context),
     dropped: (stream, droppedBytes) => {
       hasGap = true;
       if (context.json)

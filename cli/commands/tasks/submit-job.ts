@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
-import type { Context } from '../../core/context.ts';
+import { type Context, waitForReader } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
@@ -117,7 +117,12 @@ async function submitAndFollowJob(
       hasGap = true;
       context.report(message);
     };
-    const tasks = await runJob(connection, job, { ...printer, submitted, gap }, sending.signal);
+    const tasks = await runJob(
+      connection,
+      job,
+      { ...printer, submitted, gap, waitForReader: () => waitForReader(context) },
+      sending.signal,
+    );
     if (context.json) context.printJson(tasks);
     const hasSucceeded = tasks.every((task) => task.state === 'TASK_FINISHED');
     return hasSucceeded && !hasGap ? exitCodes.ok : exitCodes.failed;

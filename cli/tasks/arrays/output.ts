@@ -15,15 +15,18 @@ import {
   formatMissedOutput,
   readEndedOutput,
   type Stream,
+  type TaskStreamHandlers,
   watchTaskEvents,
 } from '../stream.ts';
 
 /** Reads are batched, so that client, NATS, master and agents wake once per batch. */
 const READ_BATCH_SIZE = 24;
 const BATCH_DELAY_MS = 100;
+/** An element with more output than this reads on only when it is its turn to be printed. */
+const READ_AHEAD_BYTES = 32 * 1024;
 const STREAMS: readonly Stream[] = ['stdout', 'stderr'];
 
-export type PrintOutput = (stream: Stream, bytes: Uint8Array) => void;
+export type Printer = Required<Pick<TaskStreamHandlers, 'output' | 'waitForReader'>>;
 
 interface EndedElement {
   readonly taskId: string;
@@ -35,7 +38,7 @@ export class ArrayOutput {
   hasGaps = false;
   private readonly connection: Connection;
   private readonly array: TaskRef;
-  private readonly print: PrintOutput;
+  private readonly printer: Printer;
   private readonly subscription: { unsubscribe(): void };
   private readonly seen = new Set<string>();
   private readonly queue: EndedElement[] = [];
@@ -44,10 +47,10 @@ export class ArrayOutput {
   private reading = Promise.resolve();
   private timer: Timer | undefined;
 
-  constructor(connection: Connection, array: TaskRef, print: PrintOutput) {
+  constructor(connection: Connection, array: TaskRef, printer: Printer) {
     this.connection = connection;
     this.array = array;
-    this.print = print;
+    this.printer = printer;
     this.subscription = watchTaskEvents(connection, undefined, ({ taskId, state, used }) => {
       if (taskId.startsWith(`${array.taskId}_`) && isFinal(state))
         this.onElementEnded({ taskId, used });
@@ -97,15 +100,34 @@ export class ArrayOutput {
 
   /** Prints the queued elements in the order in which they ended. */
   private async printQueued(): Promise<void> {
-    for (let left = this.queue.length; left > 0; left -= READ_BATCH_SIZE)
-      for (const chunks of this.queue.splice(0, READ_BATCH_SIZE).map((one) => this.read(one)))
-        for (const [stream, bytes] of await chunks) this.print(stream, bytes);
+    for (let left = this.queue.length; left > 0; left -= READ_BATCH_SIZE) {
+      let turn = Promise.resolve(this.printer.waitForReader());
+      for (const element of this.queue.splice(0, READ_BATCH_SIZE)) turn = this.print(element, turn);
+      await turn;
+    }
   }
 
-  private async read(element: EndedElement): Promise<[Stream, Uint8Array][]> {
+  /** Begins to read at once, but prints only after `turn` has resolved. */
+  private async print(element: EndedElement, turn: Promise<void>): Promise<void> {
     const { taskId } = element;
-    const chunks: [Stream, Uint8Array][] = [];
-    const output = (stream: Stream, bytes: Uint8Array) => void chunks.push([stream, bytes]);
+    const { printer } = this;
+    const held: [Stream, Uint8Array][] = [];
+    let heldBytes = 0;
+    let isPrinting = false;
+    const output = (stream: Stream, bytes: Uint8Array) => {
+      if (isPrinting) return printer.output(stream, bytes);
+      held.push([stream, bytes]);
+      heldBytes += bytes.length;
+    };
+    const startPrinting = async () => {
+      await turn;
+      isPrinting = true;
+      for (const chunk of held.splice(0)) printer.output(...chunk);
+    };
+    const waitForReader = () => {
+      if (isPrinting) return printer.waitForReader();
+      return heldBytes > READ_AHEAD_BYTES ? startPrinting() : undefined;
+    };
     const number = formatTaskNumber({ ...this.array, taskId });
     const reportGap = (message: string) => {
       this.hasGaps = true;
@@ -117,19 +139,19 @@ export class ArrayOutput {
     const missed = (error: Error) => {
       failure = error;
     };
-    const [streams, handlers] = [getWrittenStreams(element), { output, missed, dropped }];
+    const streams = getWrittenStreams(element);
+    const handlers = { output, waitForReader, missed, dropped };
     await (streams === undefined
       ? followTask(this.connection, taskId, { streams: STREAMS, untilEnd: false }, handlers)
       : readEndedOutput(this.connection, taskId, streams, handlers)
     ).catch(missed);
-    if (failure === undefined) return chunks;
-    if (this.isLastChance) {
-      reportGap(formatMissedOutput(number, failure));
-      return chunks;
+    // The agent may be restarting. `finish` tries again, unless that would repeat printed output.
+    if (failure !== undefined && !this.isLastChance && !isPrinting) {
+      this.seen.delete(taskId);
+      return turn;
     }
-    // The agent may be restarting; `finish` tries again.
-    this.seen.delete(taskId);
-    return [];
+    if (failure !== undefined) reportGap(formatMissedOutput(number, failure));
+    await startPrinting();
   }
 }
 

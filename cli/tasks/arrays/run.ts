@@ -5,7 +5,7 @@
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { formatCause } from '#protocol/tasks/text/format-result.ts';
 import { formatTaskNumber, type TaskRef } from '#protocol/tasks/text/task-label.ts';
-import type { Context } from '../../core/context.ts';
+import { type Context, waitForReader } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { followTask } from '../stream.ts';
@@ -20,9 +20,12 @@ export async function waitForArray(context: Context, array: TaskRef): Promise<nu
   const { connection } = context;
   const { taskId } = array;
   const number = formatTaskNumber(array);
-  const output = new ArrayOutput(connection, array, (stream, bytes) => {
-    if (context.json || stream === 'stderr') context.stderr.write(bytes);
-    else context.print(bytes);
+  const output = new ArrayOutput(connection, array, {
+    output: (stream, bytes) => {
+      if (context.json || stream === 'stderr') context.stderr.write(bytes);
+      else context.print(bytes);
+    },
+    waitForReader: () => waitForReader(context),
   });
   let detach: (() => void) | undefined;
   const detached = new Promise<undefined>((resolve) => {

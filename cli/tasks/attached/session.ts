@@ -8,7 +8,12 @@ import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { formatTaskNumber, type TaskRef } from '#protocol/tasks/text/task-label.ts';
 import { abbreviateIds } from '../../core/abbreviate.ts';
-import type { Context, InputSource, Interrupt } from '../../core/context.ts';
+import {
+  type Context,
+  type InputSource,
+  type Interrupt,
+  waitForReader,
+} from '../../core/context.ts';
 import { followTask, formatDroppedOutput } from '../stream.ts';
 import { type Attachment, attach } from './attachment.ts';
 import { withEscape } from './escape.ts';
@@ -122,6 +127,7 @@ class Session {
         },
         {
           changed: (task) => this.changed(task),
+          waitForReader: () => waitForReader(context),
           dropped: (stream, bytes) => {
             context.report(formatDroppedOutput(this.number, stream, bytes));
             missed = 'some was dropped';

@@ -2,20 +2,25 @@
  * Copies a file or directory from a task to this host. Each file is downloaded under a temporary
  * name and then renamed.
  */
-import { createHash } from 'node:crypto';
-import { mkdir, realpath, rename, stat, writeFile } from 'node:fs/promises';
+import { hash } from 'node:crypto';
+import { lstatSync, mkdirSync, realpathSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { FileEntry } from '#protocol/tasks/spec/task-files.ts';
 import { toFileError } from '#runtime/agent/file-readers/file-errors.ts';
 import {
   download,
-  type FileRequester,
-  forEachConcurrently,
+  groupIntoBatches,
   type ReadChunk,
+  readBatch,
   readChunks,
-} from '#runtime/agent/task-files/client.ts';
+  toCopyMode,
+  type WholeFile,
+} from '#runtime/agent/task-files/chunks.ts';
+import { type FileRequester, forEachConcurrently } from '#runtime/agent/task-files/client.ts';
 import { walk } from '#runtime/agent/task-files/walk.ts';
+import { tryRead } from '#runtime/basics/try-read.ts';
 
 const CONCURRENT_COPIES = 4;
 
@@ -47,38 +52,51 @@ export async function copyTo(
   const entries = await listEntries(source);
   if (entries[0]!.kind === 'other') throw new MesozooError('NO_FILE', 'not a regular file');
   const copied: Copied[] = [];
-  await forEachConcurrently(entries, CONCURRENT_COPIES, async (entry) => {
+  const created = new Set<string>();
+  const copyEntry = async (entry: Entry, content?: WholeFile) => {
     const path = join(target, relative(source.path, entry.path));
-    if (entry.kind === 'other')
-      return report(`skipping ${entry.path}: not a regular file of the task`);
     try {
-      await mkdir(entry.kind === 'directory' ? path : dirname(path), { recursive: true });
+      const directory = entry.kind === 'directory' ? path : dirname(path);
+      if (!created.has(directory)) mkdirSync(directory, { recursive: true });
+      created.add(directory);
       if (entry.kind === 'directory') return;
-      if (!(await copyFile(source, entry, path)))
+      if (!(await copyFile(source, entry, path, content)))
         report(`${entry.path} changed while it was being copied`);
-      copied.push({ path, bytes: entry.bytes });
+      copied.push({ path, bytes: content?.data.length ?? entry.bytes });
     } catch (error) {
       throw toFileError(error, `not copied to ${path}`);
     }
+  };
+  for (const entry of entries)
+    if (entry.kind === 'directory') await copyEntry(entry);
+    else if (entry.kind === 'other')
+      report(`skipping ${entry.path}: not a regular file of the task`);
+  const batches = groupIntoBatches(entries.filter(({ kind }) => kind === 'file'));
+  await forEachConcurrently(batches, CONCURRENT_COPIES, async (batch) => {
+    const paths = batch.map(({ path }) => path);
+    const contents = await readBatch(batch, () => source.requestFile({ do: 'readFiles', paths }));
+    for (const [at, entry] of batch.entries()) await copyEntry(entry, contents[at]);
   });
   return copied;
 }
 
-/** Returns false if the file changed during the copy. */
+/** Returns false if the file changed during the copy. Without `content`, it reads the file. */
 async function copyFile(
   { requestFile, taskId }: Source,
   entry: Entry,
   target: string,
+  content: WholeFile | undefined,
 ): Promise<boolean> {
   // Write through a symbolic link, as cp(1) does.
-  const path = await realpath(target).catch(() => target);
-  let isUnchanged = true;
+  const isLink = lstatSync(target, { throwIfNoEntry: false })?.isSymbolicLink();
+  const path = (isLink && tryRead(() => realpathSync(target))) || target;
+  let isUnchanged = (content ?? entry).modifiedAtMs === entry.modifiedAtMs;
   const read: ReadChunk = async (offset, length) => {
     const piece = await requestFile({ do: 'read', path: entry.path, offset, length });
     isUnchanged &&= piece.modifiedAtMs === entry.modifiedAtMs;
     return piece;
   };
-  const existing = await stat(path).catch(() => undefined);
+  const existing = isLink === undefined ? undefined : tryRead(() => statSync(path));
   // On a shared file system the target may be the source itself. Replacing it would disconnect a
   // task that is still writing to it. An unrelated file on this host may have the same inode
   // number, so we also compare the birth time, or the mtime where there is no birth time.
@@ -94,14 +112,14 @@ async function copyFile(
     // The name is deterministic, so repeating the command resumes the download unless the file has
     // changed.
     const version = JSON.stringify([taskId, basename(path), entry]);
-    const part = join(
-      dirname(path),
-      `.mesozoo-${createHash('sha256').update(version).digest('hex').slice(0, 16)}.part`,
-    );
-    // Fail before creating the partial file if the source is unreadable.
-    await read(0, 1);
-    await download(part, entry, read);
-    await rename(part, path);
+    const part = join(dirname(path), `.mesozoo-${hash('sha256', version).slice(0, 16)}.part`);
+    if (content !== undefined) writeFileSync(part, content.data, { mode: toCopyMode(entry.mode) });
+    else {
+      // Fail before creating the partial file if the source is unreadable.
+      await read(0, 1);
+      await download(part, entry, read);
+    }
+    renameSync(part, path);
   }
   return isUnchanged;
 }

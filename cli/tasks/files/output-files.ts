@@ -3,6 +3,7 @@
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { toFileError } from '#runtime/agent/file-readers/file-errors.ts';
+import { readChunks } from '#runtime/agent/task-files/chunks.ts';
 import type { FileRequester } from '#runtime/agent/task-files/client.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import {
@@ -43,12 +44,7 @@ export async function followOutputFiles(
       if (request.output?.append !== true) offsets = {};
     }
     for (const stream of streams)
-      offsets[stream] = await readOutputFile(
-        opened.requestFile,
-        stream,
-        offsets[stream] ?? 0,
-        handlers,
-      );
+      await readOutputFile(opened.requestFile, stream, offsets, handlers);
   };
   for (;;) {
     const { state, attempt } = await followTask(
@@ -66,20 +62,22 @@ export async function followOutputFiles(
   }
 }
 
-/** Passes the file's content from the given offset to the handler. Resolves with the new offset. */
+/** Passes the file's new content to the handler. Advances the offset with it, also if a read fails. */
 async function readOutputFile(
   requestFile: FileRequester,
   stream: Stream,
-  from: number,
-  { output }: TaskStreamHandlers,
-): Promise<number> {
-  for (let offset = from; ; ) {
-    const { data, size } = await requestFile({ do: 'readOutput', stream, offset });
-    // The file was truncated.
-    if (size < offset) offset = 0;
-    else if (data.length === 0) return offset;
-    else output?.(stream, data);
-    offset += data.length;
-    if (offset >= size) return offset;
+  offsets: Partial<Record<Stream, number>>,
+  { output, waitForReader }: TaskStreamHandlers,
+): Promise<void> {
+  const from = offsets[stream] ?? 0;
+  const read = (offset: number, length: number) =>
+    requestFile({ do: 'readOutput', stream, offset, length });
+  const { size } = await read(from, 1);
+  // The file was truncated.
+  offsets[stream] = size < from ? 0 : from;
+  for await (const data of readChunks(read, offsets[stream], size)) {
+    output?.(stream, data);
+    offsets[stream] += data.length;
+    await waitForReader?.();
   }
 }

@@ -16,7 +16,7 @@ import {
 } from '#runtime/agent/task-files/client.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 
-/** Smaller reads use NATS, because a firewall can stall the HTTP probe for `PROBE_MS`. */
+/** A small transfer ends before the HTTP port is found. */
 const DIRECT_FROM_BYTES = 1024 * 1024;
 const PROBE_MS = 2_000;
 /** The retry timeout until the agent has answered once. */
@@ -43,17 +43,29 @@ export async function openTaskDirectory(
     await post({ url, fingerprint }, { do: 'locate', grant }, AbortSignal.timeout(PROBE_MS));
     return { url, fingerprint };
   };
-  let direct: Promise<AgentLocation | undefined> | undefined;
+  let location: AgentLocation | undefined;
+  // A firewall can stall the probe, so requests go over NATS meanwhile.
+  const findPort = () =>
+    void locate().then(
+      (found) => {
+        location = found;
+      },
+      () => undefined,
+    );
+  let requestedBytes = 0;
   let timeoutMs = FIRST_TIMEOUT_MS;
   return async (query) => {
+    const wasSmall = requestedBytes <= DIRECT_FROM_BYTES;
+    if ('length' in query) requestedBytes += Number(query.length);
+    if (wasSmall && requestedBytes > DIRECT_FROM_BYTES) findPort();
     const send = async () => {
-      if ('length' in query && Number(query.length) > DIRECT_FROM_BYTES)
-        direct ??= locate().catch(() => undefined);
-      const location = await direct;
       if (location === undefined) return overNats(query);
       return post(location, { ...query, grant }).catch((error: MesozooError) => {
-        // The agent may have another certificate by now. While it restarts, nothing answers.
-        if (error.code === 'CONNECTION_LOST') direct = locate().catch(() => location);
+        // The agent may have another certificate by now, or be restarting.
+        if (error.code === 'CONNECTION_LOST' && location !== undefined) {
+          location = undefined;
+          findPort();
+        }
         throw error;
       });
     };

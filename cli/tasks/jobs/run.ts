@@ -15,6 +15,7 @@ import {
   formatDroppedOutput,
   formatMissedOutput,
   type Stream,
+  type TaskStreamHandlers,
   watchTaskEvents,
 } from '../stream.ts';
 import type { Job } from './job.ts';
@@ -29,8 +30,9 @@ export interface JobListener {
       'name' | 'taskId' | 'state' | 'agentId' | 'exitCode' | 'signal' | 'reason' | 'message'
     >,
   ): void;
-  /** Called for each line of output, without its newline. */
-  line(task: SubmittedTask, stream: Stream, text: string): void;
+  /** Called with the next lines of output, without their newlines. */
+  lines(task: SubmittedTask, stream: Stream, lines: readonly string[]): void;
+  waitForReader?: TaskStreamHandlers['waitForReader'];
   /** Called if a part of a task's output is gone, or cannot be read. */
   gap(message: string): void;
 }
@@ -152,7 +154,8 @@ function followLines(
       dropped: (stream, bytes) =>
         listener.gap(formatDroppedOutput(formatTaskNumber(task), stream, bytes)),
       missed: (error) => listener.gap(formatMissedOutput(formatTaskNumber(task), error)),
-      line: (stream, text) => listener.line(task, stream, text),
+      lines: (stream, lines) => listener.lines(task, stream, lines),
+      waitForReader: () => listener.waitForReader?.(),
     },
   );
 }
@@ -189,8 +192,10 @@ export function createJobPrinter(
       const name = sanitize(event.name).padEnd(width);
       line(`${name}  ${style.state(event.state)} ${style.dim(sanitize(detail))}`.trimEnd());
     },
-    line: (task, stream, text) =>
-      line(`${task.name.padEnd(width)}  ${style.dim(stream === 'stdout' ? '│' : '┆')} ${text}`),
+    lines: (task, stream, lines) => {
+      const prefix = `${task.name.padEnd(width)}  ${style.dim(stream === 'stdout' ? '│' : '┆')} `;
+      line(prefix + lines.join(`\n${prefix}`));
+    },
   };
 }
 

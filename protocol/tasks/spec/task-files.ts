@@ -109,6 +109,9 @@ const path = z
   .regex(/^[^\0]*$/, 'a path without NUL');
 const natural = z.int().min(0);
 const range = { offset: natural.default(0), length: z.int().min(1).default(limits.fileChunkBytes) };
+const batchLength = z.int().min(1).default(limits.rawChunkBytes);
+const stream = z.enum(['stdout', 'stderr']);
+const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
 const volumeTransfer = { id: z.string(), transferId: z.uuid() };
 
 export const fileRequest = z.discriminatedUnion('do', [
@@ -116,19 +119,27 @@ export const fileRequest = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('list'), grant, path, after: z.string().optional() }),
   z.strictObject({ do: z.literal('read'), grant, path, ...range }),
   z.strictObject({
-    do: z.literal('readOutput'),
+    do: z.literal('readFiles'),
     grant,
-    stream: z.enum(['stdout', 'stderr']),
+    paths: z.array(path).max(limits.listPage),
+    length: batchLength,
+  }),
+  z.strictObject({ do: z.literal('readOutput'), grant, stream, ...range }),
+  z.strictObject({
+    do: z.literal('readStream'),
+    grant,
+    attemptId: z.string().optional(),
+    stream,
     ...range,
   }),
   // The artifact requests are served only over HTTP.
   z.strictObject({ do: z.literal('listArtifacts'), grant, first: natural, last: natural }),
+  z.strictObject({ do: z.literal('readArtifact'), grant, index: natural, ...range, sha256 }),
   z.strictObject({
-    do: z.literal('readArtifact'),
+    do: z.literal('readArtifacts'),
     grant,
     index: natural,
-    ...range,
-    sha256: z.string().regex(/^[0-9a-f]{64}$/),
+    sha256s: z.array(sha256).max(limits.listPage),
   }),
   // So are those for a moving volume. The target chooses `transferId`, and the first one begins it.
   z.strictObject({ do: z.literal('inspectVolume'), grant, ...volumeTransfer }),
@@ -165,6 +176,12 @@ export interface FileChunk {
   /** The size of the whole file. */
   readonly size: number;
   readonly modifiedAtMs: number;
+}
+
+/** Whole files, one after another in `data`. */
+export interface FileBatch extends Pick<FileChunk, 'data' | 'crc32'> {
+  /** In the order of the request. Null for a file that is not included. */
+  readonly files: readonly ({ readonly bytes: number; readonly modifiedAtMs: number } | null)[];
 }
 
 /** The artifacts of one task or array element. */
@@ -205,10 +222,15 @@ export interface FileReplies {
   /** For a directory, `entries` lists the names after `after` in sorted order. */
   list: { entry: FileEntry; entries: FileEntry[]; more: boolean };
   read: FileChunk;
+  readFiles: FileBatch;
+  /** The file to which the task redirects a stream. */
   readOutput: FileChunk;
+  /** The stream in the sandbox. `modifiedAtMs` is 0. */
+  readStream: FileChunk;
   /** Sorted by index. */
   listArtifacts: { sets: ArtifactSet[]; more: boolean };
   readArtifact: FileChunk;
+  readArtifacts: FileBatch;
   /** `content` is absent if the volume has no directory. */
   inspectVolume: { content?: VolumeContent | undefined };
   /** A part of a tar archive. The last one has the SHA-256 of the archive, and of a list of its files. */

@@ -20,10 +20,16 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
-import type { FileChunk, FileEntry, FileReplies } from '#protocol/tasks/spec/task-files.ts';
+import type {
+  FileBatch,
+  FileChunk,
+  FileEntry,
+  FileReplies,
+} from '#protocol/tasks/spec/task-files.ts';
 import { getDroppedBytes } from '../sandbox/output-file.ts';
 import { isFull } from './file-errors.ts';
 import { listSandbox, readSandbox } from './sandbox-operations.ts';
+import { readWholeFiles } from './whole-files.ts';
 
 /** The search path for a relative name: the task's directory, if it has one, then its sandbox. */
 export type Roots = readonly string[];
@@ -76,6 +82,26 @@ export const operations = {
       'NO_FILE',
       `the first ${dropped} bytes of ${basename(found)} were dropped; mesozoo logs prints the rest`,
     );
+  },
+
+  async readFiles(
+    roots: Roots,
+    paths: readonly string[],
+    length: number,
+    mounts: Mounts = [],
+  ): Promise<FileBatch> {
+    // Whatever blocks below is in a directory that has just answered.
+    const directories = new Map<string, string | undefined>();
+    for (const directory of new Set(paths.map(dirname)))
+      directories.set(directory, await find(roots, directory, mounts).catch(() => undefined));
+    const locate = (path: string) => {
+      const [directory, name] = [directories.get(dirname(path)), basename(path)];
+      // Only `read` checks these for dropped output.
+      return directory === undefined || /^std(out|err)$/.test(name)
+        ? undefined
+        : join(directory, name);
+    };
+    return readWholeFiles(paths.map(locate), Math.min(length, limits.rawChunkBytes));
   },
 
   readAnywhere: readChunk,

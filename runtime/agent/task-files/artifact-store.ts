@@ -4,10 +4,20 @@
  * has more sandboxes than an agent retains.
  */
 
-import { createHash, randomUUID } from 'node:crypto';
-import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { createHash, hash, randomUUID } from 'node:crypto';
+import {
+  closeSync,
+  fsync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { mkdir, open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join, normalize } from 'node:path';
+import { promisify } from 'node:util';
 import type { KeptDirectories } from '#actors/ports/task-files.ts';
 import { anyNumber, anyText, integer, list, parseChecked, record } from '#protocol/core/checks.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -16,6 +26,7 @@ import { parseSubmission } from '#protocol/tasks/in-use.ts';
 import {
   type ArtifactFile,
   type ArtifactSet,
+  type FileBatch,
   type FileChunk,
   type FileReplies,
   isBelow,
@@ -24,8 +35,10 @@ import type { DeclaredArtifacts } from '#protocol/tasks/spec/task-info.ts';
 import { isFull, toFileError } from '../file-readers/file-errors.ts';
 import { readChunk } from '../file-readers/operations.ts';
 import type { Read } from '../file-readers/reader-pool.ts';
+import { readWholeFiles } from '../file-readers/whole-files.ts';
 import { measureDirectories } from '../host/disk-usage.ts';
 import { checkDisk } from '../sandbox/disk-reserve.ts';
+import { groupIntoBatches, readBatch } from './chunks.ts';
 import { OUTAGE_TIMEOUT_MS, withRetries } from './client.ts';
 import { walk } from './walk.ts';
 
@@ -88,8 +101,8 @@ export class ArtifactStore {
     try {
       await mkdir(staging, { recursive: true });
       const files: ArtifactFile[] = [];
-      for (const [path, mode] of found.files)
-        files.push({ path, mode, ...(await copy(path, staging, origin)) });
+      for (const batch of groupIntoBatches(found.files.values()))
+        files.push(...(await copyBatch(batch, staging, origin)));
       const set: ArtifactSet = { index, stagedAtMs, directories: [...found.directories], files };
       await writeFile(join(staging, SET), JSON.stringify(set), { flush: true });
       await mkdir(dirname(target), { recursive: true });
@@ -134,6 +147,17 @@ export class ArtifactStore {
     return readChunk(join(this.root, submission, String(index), sha256), offset, length);
   }
 
+  readMany(
+    submission: string,
+    { index, sha256s }: { index: number; sha256s: readonly string[] },
+  ): FileBatch {
+    const directory = join(this.root, submission, String(index));
+    return readWholeFiles(
+      sha256s.map((sha256) => join(directory, sha256)),
+      limits.rawChunkBytes,
+    );
+  }
+
   /** A submission's age is that of its newest element on this agent. */
   toKeptDirectories(warn: (error: Error) => void): KeptDirectories {
     const { root } = this;
@@ -157,20 +181,22 @@ export class ArtifactStore {
   }
 }
 
-/** Expands the declared patterns into directories, and files with their modes. */
+type FoundFile = Omit<ArtifactFile, 'sha256'>;
+
+/** Expands the declared patterns into directories and files. */
 async function findAll(patterns: readonly string[], { read, roots }: ArtifactOrigin) {
-  const files = new Map<string, number>();
+  const files = new Map<string, FoundFile>();
   const directories = new Set<string>();
   const noFile = (message: string) => new MesozooError('NO_FILE', message);
   const collect = async (match: string) => {
     if (!isBelow(match)) throw noFile("it is outside the task's directory");
-    for await (const { path, kind, mode } of walk(
+    for await (const { path, kind, mode, bytes } of walk(
       (...page) => read('list', roots, ...page),
       match,
     )) {
       if (kind === 'other')
         throw noFile(`${path} is not a regular file of the task; pack it with tar`);
-      if (kind === 'file') files.set(path, mode);
+      if (kind === 'file') files.set(path, { path, mode, bytes });
       else directories.add(path);
       if (files.size + directories.size > limits.artifactFilesPerTask)
         throw noFile(
@@ -192,8 +218,40 @@ async function findAll(patterns: readonly string[], { read, roots }: ArtifactOri
   return { files, directories };
 }
 
+async function copyBatch(
+  batch: readonly FoundFile[],
+  staging: string,
+  origin: ArtifactOrigin,
+): Promise<ArtifactFile[]> {
+  const paths = batch.map(({ path }) => path);
+  const contents = await readBatch(batch, () =>
+    origin.read('readFiles', origin.roots, paths, limits.rawChunkBytes),
+  );
+  const files: ArtifactFile[] = [];
+  const unsynced: number[] = [];
+  try {
+    for (const [at, { path, mode }] of batch.entries()) {
+      const data = contents[at]?.data;
+      if (data === undefined) {
+        files.push({ path, mode, ...(await copy(path, staging, origin)) });
+        continue;
+      }
+      const sha256 = hash('sha256', data);
+      unsynced.push(openSync(join(staging, sha256), 'w'));
+      writeFileSync(unsynced.at(-1)!, data);
+      files.push({ path, mode, bytes: data.length, sha256 });
+    }
+    // Files that were written together share a commit of the file system's journal.
+    for (const file of unsynced) await promisify(fsync)(file);
+  } finally {
+    for (const file of unsynced) closeSync(file);
+  }
+  origin.signal.throwIfAborted();
+  return files;
+}
+
 async function copy(path: string, staging: string, { read, roots, signal }: ArtifactOrigin) {
-  const hash = createHash('sha256');
+  const digest = createHash('sha256');
   let bytes = 0;
   async function* pieces() {
     for (let size = Number.POSITIVE_INFINITY; bytes < size; ) {
@@ -205,13 +263,13 @@ async function copy(path: string, staging: string, { read, roots, signal }: Arti
       // Another process may keep appending; copy only the initial size.
       size = Math.min(size, chunk.size);
       bytes += chunk.data.length;
-      hash.update(chunk.data);
+      digest.update(chunk.data);
       yield chunk.data;
     }
   }
   const part = join(staging, 'part');
   await writeFile(part, pieces(), { flush: true, signal });
-  const sha256 = hash.digest('hex');
+  const sha256 = digest.digest('hex');
   await rename(part, join(staging, sha256));
   return { bytes, sha256 };
 }

@@ -1,8 +1,4 @@
-/**
- * The client of the task file API, for agents and the CLI: requests with retries, and resumable
- * downloads.
- */
-import { open } from 'node:fs/promises';
+/** The client of the task file API, for agents and the CLI: requests with retries. */
 import { request as httpRequest } from 'node:http';
 import type { Agent } from 'node:https';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -163,38 +159,6 @@ function exchange(
       else socket.once('secureConnect', verifyAndSend);
     });
   });
-}
-
-export type ReadChunk = (offset: number, length: number) => Promise<FileChunk>;
-
-/** Yields the bytes from `from` up to `to`. Throws NO_FILE if the file ends earlier. */
-export async function* readChunks(
-  read: ReadChunk,
-  from: number,
-  to: number,
-): AsyncGenerator<Uint8Array> {
-  for (let offset = from; offset < to; ) {
-    const { data } = await read(offset, to - offset);
-    if (data.length === 0)
-      throw new MesozooError('NO_FILE', 'the file was truncated while it was being copied');
-    offset += data.length;
-    yield data;
-  }
-}
-
-/** Downloads until the file is `bytes` long, resuming from its current size. */
-export async function download(
-  path: string,
-  { bytes, mode }: { bytes: number; mode: number },
-  read: ReadChunk,
-): Promise<void> {
-  const file = await open(path, 'a', (mode & 0o777) | 0o600);
-  try {
-    for await (const data of readChunks(read, (await file.stat()).size, bytes))
-      await file.appendFile(data);
-  } finally {
-    await file.close();
-  }
 }
 
 /**

@@ -1,8 +1,17 @@
 /** Fetches the artifacts of an attempt's dependencies from the agents that store them. */
-import { createHash } from 'node:crypto';
-import { createReadStream, existsSync, readdirSync } from 'node:fs';
-import { lchown, link, mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { createHash, hash } from 'node:crypto';
+import {
+  createReadStream,
+  existsSync,
+  lchownSync,
+  linkSync,
+  mkdirSync,
+  readdirSync,
+  writeFileSync,
+} from 'node:fs';
+import { lchown, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Inputs } from '#actors/ports/task-files.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -17,9 +26,11 @@ import {
 import { toFileError } from '../file-readers/file-errors.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
 import type { User } from '../host/users.ts';
-import { download, type FileRequester, forEachConcurrently } from './client.ts';
+import { download, groupIntoBatches, readBatch, toCopyMode } from './chunks.ts';
+import { type FileRequester, forEachConcurrently } from './client.ts';
 
 const CONCURRENCY = 4;
+const SLICE_ITEMS = 100;
 /**
  * The directory's suffix while it is being filled. Until then it is closed to the task's account,
  * which could plant links.
@@ -81,8 +92,9 @@ async function fill(staging: string, { sources, connect, user }: InputFetchOptio
     }
   await merge(claims, merged);
   if (user !== undefined)
-    for (const path of await readdir(staging, { recursive: true }))
-      await lchown(join(staging, path), user.uid, user.gid);
+    await forEachInSlices(await readdir(staging, { recursive: true }), (path) =>
+      lchownSync(join(staging, path), user.uid, user.gid),
+    );
 }
 
 function getInputPaths(directory: string): Inputs {
@@ -135,16 +147,24 @@ async function fetchSet(set: RemoteSet, directory: string, claims: Claims): Prom
     await mkdir(below(path), { recursive: true });
     claims.set(path, (claims.get(path) ?? 'directory') === 'directory' ? 'directory' : 'several');
   }
-  for (const artifact of set.files) {
-    const file = below(artifact.path);
-    await mkdir(dirname(file), { recursive: true });
-    // A resumed file may have been torn by a crash, so retry once from the start.
-    if (!(await fetchFile(set, artifact, file)) && !(await fetchFile(set, artifact, file)))
-      throw new MesozooError(
-        'NO_FILE',
-        `${artifact.path} is damaged (wrong checksum); run it again`,
-      );
-    claims.set(artifact.path, claims.has(artifact.path) ? 'several' : { file });
+  const { request, index } = set;
+  for (const batch of groupIntoBatches(set.files)) {
+    const sha256s = batch.map(({ sha256 }) => sha256);
+    const contents = await readBatch(batch, () => request({ do: 'readArtifacts', index, sha256s }));
+    for (const parent of new Set(batch.map(({ path }) => dirname(below(path)))))
+      await mkdir(parent, { recursive: true });
+    for (const [at, artifact] of batch.entries()) {
+      const [file, data] = [below(artifact.path), contents[at]?.data];
+      if (data !== undefined && hash('sha256', data) === artifact.sha256)
+        writeFileSync(file, data, { mode: toCopyMode(artifact.mode) });
+      // A resumed file may have been torn by a crash, so retry once from the start.
+      else if (!(await fetchFile(set, artifact, file)) && !(await fetchFile(set, artifact, file)))
+        throw new MesozooError(
+          'NO_FILE',
+          `${artifact.path} is damaged (wrong checksum); run it again`,
+        );
+      claims.set(artifact.path, claims.has(artifact.path) ? 'several' : { file });
+    }
   }
 }
 
@@ -158,9 +178,9 @@ async function fetchFile(
   await download(file, artifact, (offset, length) =>
     request({ do: 'readArtifact', index, sha256, offset, length }),
   );
-  const hash = createHash('sha256');
-  for await (const chunk of createReadStream(file)) hash.update(chunk as Buffer);
-  if (hash.digest('hex') === sha256) return true;
+  const digest = createHash('sha256');
+  for await (const chunk of createReadStream(file)) digest.update(chunk as Buffer);
+  if (digest.digest('hex') === sha256) return true;
   await rm(file);
   return false;
 }
@@ -168,16 +188,28 @@ async function fetchFile(
 async function merge(claims: Claims, merged: string): Promise<void> {
   await rm(merged, { recursive: true, force: true });
   await mkdir(merged);
-  for (const [path, claim] of claims) {
+  await forEachInSlices(claims, ([path, claim]) => {
     // Every sandbox already has stdout and stderr.
-    if (claim === 'several' || /^std(out|err)(\/|$)/.test(path)) continue;
+    if (claim === 'several' || /^std(out|err)(\/|$)/.test(path)) return;
     const target = join(merged, path);
     try {
-      await mkdir(claim === 'directory' ? target : dirname(target), { recursive: true });
-      if (claim !== 'directory') await link(claim.file, target);
+      mkdirSync(claim === 'directory' ? target : dirname(target), { recursive: true });
+      if (claim !== 'directory') linkSync(claim.file, target);
     } catch (error) {
       // One dependency's file has the name of another's directory.
       if (!['EEXIST', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
     }
+  });
+}
+
+/** Blocking calls cost a fraction of those in the thread pool. The agent runs between the slices. */
+async function forEachInSlices<Item>(
+  items: Iterable<Item>,
+  act: (item: Item) => void,
+): Promise<void> {
+  let count = 0;
+  for (const item of items) {
+    act(item);
+    if (++count % SLICE_ITEMS === 0) await nextTurn();
   }
 }

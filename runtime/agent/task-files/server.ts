@@ -3,13 +3,20 @@
  * and as which account.
  */
 
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
+import { crc32 } from 'node:zlib';
 import type { z } from 'zod';
 import type { Seal } from '#actors/shared/auth/seal.ts';
 import { OwnerCounts, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
 import { decodeAccount } from '#protocol/auth/accounts.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
-import { decode, detectFormat, encode, toJsonData } from '#protocol/core/codec.ts';
+import {
+  decode,
+  detectFormat,
+  encode,
+  type PayloadFormat,
+  toJsonData,
+} from '#protocol/core/codec.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { toValidationError } from '#protocol/core/validation.ts';
@@ -25,6 +32,7 @@ import { toFileError } from '../file-readers/file-errors.ts';
 import type { ReaderPool } from '../file-readers/reader-pool.ts';
 import { locateVolume } from '../host/closed-volumes.ts';
 import type { RunAsRoot } from '../host/run-as-root.ts';
+import { readOutputFile } from '../sandbox/output-file.ts';
 import type { VolumeExporter } from '../volume-transfer/exporter.ts';
 import type { ArtifactStore } from './artifact-store.ts';
 import type { RevocationChecker } from './revocation-checker.ts';
@@ -74,6 +82,7 @@ export class FileServer {
       const { data, ...rest }: Partial<FileChunk> = await this.handle(
         decode(payload).value,
         channel,
+        format,
       );
       return {
         body: encode(
@@ -91,7 +100,11 @@ export class FileServer {
    * Rejects with BAD_REQUEST, AUTH_FAILED, NOT_ALLOWED, TOO_MANY_REQUESTS, NO_FILE or a system
    * error.
    */
-  async handle(input: unknown, channel: Channel): Promise<object> {
+  async handle(
+    input: unknown,
+    channel: Channel,
+    format: PayloadFormat = 'msgpack',
+  ): Promise<object> {
     const { data: request, error } = fileRequest.safeParse(input);
     if (error !== undefined) throw toValidationError(error, input);
     const grant = this.deps.seal.verify(request.grant);
@@ -111,10 +124,11 @@ export class FileServer {
     const grantee = grant.to === 'attempt' ? grant.grantee : undefined;
     const { name = LOCAL_USER, allowance = 'all' } = grantee ?? {};
     requestLimit.require(this.inFlight, { name, allowance });
+    const overNatsBytes = format === 'json' ? limits.fileChunkOverNatsBytes : limits.rawChunkBytes;
     if ('length' in request)
       request.length = Math.min(
         request.length,
-        channel === 'nats' ? limits.fileChunkOverNatsBytes : limits.fileChunkBytes,
+        channel === 'nats' ? overNatsBytes : limits.fileChunkBytes,
       );
     this.inFlight.add(name, 1);
     try {
@@ -126,7 +140,7 @@ export class FileServer {
     }
   }
 
-  private execute(request: Request, grant: Grant, channel: Channel): Promise<object> {
+  private async execute(request: Request, grant: Grant, channel: Channel): Promise<object> {
     const { store, readers, exporter, getRoots, expandPattern, runAsRoot } = this.deps;
     if (grant.to === 'attempt') {
       const account = decodeAccount(grant.user, grant.isUid);
@@ -154,6 +168,11 @@ export class FileServer {
           async (error) =>
             (await openClosed(request.path, error)).read(request.offset, request.length),
         );
+      if (request.do === 'readFiles')
+        return read('readFiles', roots, request.paths, request.length, mounts);
+      // The task may have started again between the caller's view of it and this grant.
+      if (request.do === 'readStream' && (request.attemptId ?? grant.attemptId) === grant.attemptId)
+        return readStream(join(roots.at(-1)!, request.stream), request.offset, request.length);
       const file = request.do === 'readOutput' && grant.output?.[request.stream];
       if (request.do === 'readOutput' && file)
         return read(
@@ -171,7 +190,19 @@ export class FileServer {
       if (request.do === 'listArtifacts')
         return store.list(grant.submission, request.first, request.last);
       if (request.do === 'readArtifact') return store.read(grant.submission, request);
+      if (request.do === 'readArtifacts') return store.readMany(grant.submission, request);
     }
     throw new MesozooError('AUTH_FAILED', `the grant does not allow "${request.do}" here`);
   }
+}
+
+function readStream(path: string, offset: number, length: number): FileChunk {
+  const piece = readOutputFile(path, offset, length);
+  if (piece === undefined) throw new MesozooError('NO_FILE', 'the agent does not have the output');
+  if (piece.from !== undefined)
+    throw new MesozooError(
+      'NO_OUTPUT',
+      `the first ${piece.from} bytes were dropped; read from there`,
+    );
+  return { data: piece.bytes, crc32: crc32(piece.bytes), size: piece.size, modifiedAtMs: 0 };
 }
