@@ -52,7 +52,7 @@ export function listLoads({ mib, files }: { mib: number; files: number }): {
     tree('storing artifacts', 'mesozoo submit --artifact "tree/*" -- true'),
     tree(
       'receiving artifacts',
-      'mesozoo submit --after $(<task) -- true',
+      'mesozoo submit --depends-on $(<task) -- true',
       start('--artifact "tree/*" -- true'),
     ),
   ];

@@ -41,7 +41,7 @@ export class DirectOutput {
     if (to - from < DIRECT_FROM_BYTES || clock.monotonicMs() < this.pausedUntilMs) return;
     try {
       // Most commands never get here, and start faster without these modules.
-      const { openTaskDirectory } = await import('./files/task-directory.ts');
+      const { openTaskDirectory } = await import('./task-directory.ts');
       const { readChunks } = await import('#runtime/agent/task-files/chunks.ts');
       if (this.opened === undefined || this.opened.attemptId !== attemptId) {
         const requestFile = await openTaskDirectory(this.connection, this.taskId, this.rank);

@@ -14,7 +14,7 @@ import { type ErrorCode, isTransient, MesozooError } from '#protocol/core/errors
 import { createSubjects, outputTopic } from '#protocol/nats/subjects.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
-import type { OutputChunk, TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
+import type { AttemptView, OutputChunk, TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { LineSplitter } from '../format/line-splitter.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
@@ -191,7 +191,8 @@ class TaskStream {
         { taskId: this.taskId },
         { retryTimeoutMs },
       );
-      this.trackAttempt(task);
+      await this.finishEarlierAttempts(task);
+      this.trackAttempt(task.attempt, task.attempts);
       // The task has not started, so it has no old output to skip: all that it writes is new.
       if (task.attempt === undefined) this.skipped.clear();
       const ended = isFinal(task.state);
@@ -216,12 +217,23 @@ class TaskStream {
     }
   }
 
+  /** The task may have started again, even several times, while we read or waited for the reader. */
+  private async finishEarlierAttempts({ attempts, earlierAttempts }: TaskView): Promise<void> {
+    for (let number = this.attemptNumber ?? attempts; number < attempts; number++) {
+      const attempt = earlierAttempts?.at(number - attempts);
+      if (attempt === undefined) continue;
+      this.trackAttempt(attempt, number);
+      // Its host may be lost, which is why the task has started again.
+      for (const stream of this.options.streams) await this.readNewOutput(stream, false);
+    }
+  }
+
   /** When the task is retried, the new attempt's output begins at offset 0 again. */
-  private trackAttempt(task: TaskView): void {
-    const attemptId = (task.attempt?.ranks?.[this.rank] ?? task.attempt)?.attemptId;
+  private trackAttempt(attempt: AttemptView | undefined, number: number): void {
+    const attemptId = (attempt?.ranks?.[this.rank] ?? attempt)?.attemptId;
     if (attemptId === undefined || attemptId === this.attemptId) return;
     this.attemptId = attemptId;
-    this.attemptNumber = task.attempts;
+    this.attemptNumber = number;
     this.offsets.stdout = 0;
     this.offsets.stderr = 0;
   }
@@ -358,9 +370,10 @@ class TaskStream {
     }
   }
 
+  /** An agent refuses the attempt's id if the grant that we get is already for a later one. */
   private async readFromAgent(stream: Stream, to: number): Promise<void> {
     await this.handlers.waitForReader?.();
-    // The agent's grant is for the last attempt.
+    // We do not know the id of an earlier attempt that the caller has named.
     if ((this.options.attempt ?? this.attemptNumber) !== this.attemptNumber) return;
     let from = this.offsets[stream];
     for await (const data of this.direct.read({ attemptId: this.attemptId, stream, from, to })) {

@@ -14,6 +14,8 @@ const mayAccessFiles = {
   "in a process of the task's account": [
     'file-readers/operations.ts',
     'file-readers/sandbox-operations.ts',
+    // The artifact store also calls it, for its own directory.
+    'file-readers/whole-files.ts',
     ...['archives', 'download', 'tree', 'worker-main'].map((name) => `fetcher/${name}.ts`),
   ],
   'only the times of an entry of /tmp, without following a link': ['sandbox/temporary.ts'],
@@ -21,7 +23,7 @@ const mayAccessFiles = {
     'fetcher/fetcher.ts',
     'host/volume-directories.ts',
     'sandbox/payload-files.ts',
-    'task-files/client.ts',
+    'task-files/chunks.ts',
     'task-files/inputs.ts',
   ],
   "for a user with the permission docker, who has root's rights anyway": [

@@ -86,11 +86,12 @@ test.each([
 test(
   'a reader that is behind gets the attempts of a retried task whole and in order',
   async () => {
-    const script = 'if [ -e tried ]; then echo second; else touch tried; cat text; exit 1; fi';
-    const { child, read } = start('submit', '-n', 'twice', '--retry', '2', ...SMALL, '--', script);
+    const script = `echo >> tries; case $(wc -l < tries) in
+      1) cat text; exit 1;; 2) head -c 3M text; exit 1;; 3) echo third;; esac`;
+    const { child, read } = start('submit', '-n', 'thrice', '--retry', '3', ...SMALL, '--', script);
     await once(child.stdout, 'readable');
-    await start('wait', 'twice').read();
-    const expected = Buffer.concat([text, Buffer.from('second\n')]);
+    await start('wait', 'thrice').read();
+    const expected = Buffer.concat([text, text.subarray(0, 3 * MIB), Buffer.from('third\n')]);
     expect(await read()).toEqual({ bytes: expected.length, sha256: hash('sha256', expected) });
   },
   TIMEOUT_MS,
@@ -106,7 +107,7 @@ test(
     await start('submit', '-n', 'maker', ...SMALL, '--artifact', 'tree', '--', 'true').read();
     await start('cp', 'maker:tree', 'copy').read();
     const receive = 'cp -a "$MESOZOO_INPUTS/maker/tree" received';
-    await start('submit', '--after', 'maker', ...SMALL, '--', receive).read();
+    await start('submit', '--depends-on', 'maker', ...SMALL, '--', receive).read();
     for (const copy of ['copy', 'received'])
       expect(shell(`diff -r tree ${copy}; stat -c %a ${copy}/one`)).toBe('750\n');
   },

@@ -18,7 +18,7 @@ import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { openTaskDirectory } from '#cli/tasks/files/task-directory.ts';
+import { openTaskDirectory } from '#cli/tasks/task-directory.ts';
 import { type Connection, connectCluster } from '#runtime/nats/client-connection.ts';
 import { createCommandRunners } from './command-runner.ts';
 import { startCluster, type TestCluster } from './harness.ts';

@@ -19,8 +19,8 @@ import { type CommandDeps, runWithCluster, setAction } from '../../core/run-comm
 import { sanitize } from '../../format/sanitize.ts';
 import { formatLocalTime } from '../../format/times.ts';
 import { type Copied, copyTo, listEntries, type Source } from '../../tasks/files/copy.ts';
-import { openTaskDirectory } from '../../tasks/files/task-directory.ts';
 import { findTask, resolveElements } from '../../tasks/lookup.ts';
+import { openTaskDirectory } from '../../tasks/task-directory.ts';
 
 interface FileOptions {
   readonly rank?: number;

@@ -12,7 +12,7 @@ import {
   type TaskStreamHandlers,
   type TaskStreamOptions,
 } from '../stream.ts';
-import { openTaskDirectory } from './task-directory.ts';
+import { openTaskDirectory } from '../task-directory.ts';
 
 const POLL_INTERVAL_MS = 300;
 
