@@ -80,7 +80,7 @@ function fetch(indices: string, asked: (question: FileRequestBody) => void = () 
     sources: ReadableStream.from([
       { taskId: 'map-1', name: 'map', indices, byIndex: true, agents },
     ]),
-    connect: () => (question) => {
+    connect: () => async (question) => {
       asked(question);
       return server.handle({ ...question, grant: made }, 'direct') as never;
     },
@@ -137,7 +137,7 @@ it('resumes an interrupted transfer, and restarts one whose partial file is torn
   const breakOff = () =>
     expect(
       fetch('1', (question) => {
-        if ('offset' in question && question.offset === 2 * PIECE)
+        if ('offset' in question && question.offset! >= 2 * PIECE)
           throw new MesozooError('NO_AGENT', 'gone');
       }),
     ).rejects.toThrow('the files of map (map-1) cannot be fetched: gone');
@@ -148,7 +148,8 @@ it('resumes an interrupted transfer, and restarts one whose partial file is torn
       (question) => 'offset' in question && pieces.push(question.offset! / PIECE),
     );
     expect(readFileSync(join(merged, 'big'), 'utf8') === content).toBe(true);
-    return pieces;
+    // The lengths of the requests vary, so consecutive ones within a piece count once.
+    return pieces.map(Math.floor).filter((piece, at, all) => piece !== all[at - 1]);
   };
   await breakOff();
   expect(await dispatch()).toEqual([2]);
