@@ -178,6 +178,16 @@ describe('one bad host of three', () => {
     expect([lab.countLaunchesMax(), lab.listProblems()]).toEqual([1, naming(2)]);
   });
 
+  test('is not the last host that a corrected job reaches after a faulty one has failed everywhere', () => {
+    const lab = createLab();
+    lab.fail = (_, __, name) => (name === 'faulty' ? exit : undefined);
+    lab.submitArray({ name: 'faulty' });
+    lab.cluster.run(6_000);
+    for (const host of [0, 1, 0, 1]) lab.cluster.submit({ name: 'corrected', ...pinTo(host) });
+    lab.cluster.run(60_000);
+    expect(lab.listProblems()).toEqual([]);
+  });
+
   test('costs no job with a retry if it is the first to return to a new leader', () => {
     const lab = createBadLab({ ...exit, afterMs: 1_200 });
     const ids = lab.submitArray(RETRY);

@@ -60,6 +60,8 @@ interface Suspicion extends z.output<typeof storedSuspicion> {
   lastFailure?: { readonly run: JobRun; readonly atMs: number };
   /** The earliest submitted jobs that have succeeded elsewhere: `SUCCESSES_MIN` at most, in order. */
   successes: readonly JobRun[];
+  /** Since its last failure, a job that was submitted later has succeeded on another suspect host. */
+  isDoubted: boolean;
   isNamed: boolean;
   pauseMs: number;
   /** The end of the current pause, in monotonic time. */
@@ -126,6 +128,7 @@ export class SuspectHostTracker implements SuspectHosts {
       this.add(storedSuspicion.parse({ owner, hostname, sinceMs: stagedAtMs, example: task }));
     const { failures } = suspicion;
     failures.set(task, true);
+    suspicion.isDoubted = false;
     suspicion.lastFailure = { run, atMs: this.clock.wallMs() };
     // Tasks that were sent there before the pause began must not lengthen it.
     if (failures.size >= FAILURES_MIN && suspicion.pausedUntilMs === undefined) {
@@ -152,7 +155,14 @@ export class SuspectHostTracker implements SuspectHosts {
   }
 
   recordSuccess(run: JobRun): void {
-    for (const suspicion of this.suspicions.get(run.owner)?.values() ?? []) {
+    const suspicions = [...(this.suspicions.get(run.owner)?.values() ?? [])];
+    // The failures there were the jobs' own, and so may be those on the other hosts.
+    const refutes = suspicions.some(
+      ({ hostname, failures }) => run.hostnames.includes(hostname) && failures.size >= FAILURES_MIN,
+    );
+    for (const suspicion of suspicions) {
+      const mayBeCorrected = run.submittedAtMs > (suspicion.lastFailure?.run.submittedAtMs ?? 0);
+      suspicion.isDoubted ||= refutes && mayBeCorrected;
       if (!run.hostnames.includes(suspicion.hostname))
         suspicion.successes = [...suspicion.successes.filter(({ task }) => task !== run.task), run]
           .sort((one, other) => one.submittedAtMs - other.submittedAtMs)
@@ -187,6 +197,7 @@ export class SuspectHostTracker implements SuspectHosts {
       if (isNamed || pausedUntilMs === undefined) continue;
       const { run, atMs } = lastFailure!;
       const hasEvidence =
+        !suspicion.isDoubted &&
         successes.length === SUCCESSES_MIN &&
         successes.at(-1)!.submittedAtMs <= atMs + UNCORRECTED_MS;
       if (!hasEvidence && nowMs < pausedUntilMs) continue;
@@ -217,6 +228,7 @@ export class SuspectHostTracker implements SuspectHosts {
       ...stored,
       failures: new BoundedMap(FAILURES_MAX),
       successes: [],
+      isDoubted: false,
       isNamed: false,
       pauseMs: FIRST_PAUSE_MS,
       pausedUntilMs: undefined,

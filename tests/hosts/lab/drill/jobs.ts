@@ -202,7 +202,9 @@ export class Jobs {
     const { owner } = job;
     if (this.retried.has(id)) return undefined;
     if (job.exitCode !== undefined) {
-      const isOwnFailure = state === 'FAILED' && exitCode === `${job.exitCode}:0`;
+      // The agent kills a job that fills its disk, unless that has exited first.
+      const isStopped = job.kind === 'fill-disk' && exitCode === '0:9';
+      const isOwnFailure = state === 'FAILED' && (isStopped || exitCode === `${job.exitCode}:0`);
       return isOwnFailure
         ? undefined
         : `is ${state} with ${exitCode}, and not FAILED with ${job.exitCode}`;
