@@ -45,6 +45,8 @@ try {
   const releases = [await startRelease('ours'), await startRelease('theirs', PREVIOUS_RELEASE)];
   const { inputs, loads } = listLoads(sizes);
   await runScript(inputs);
+  // The first run of a command in a clone builds its bundle.
+  for (const run of releases) await run('mesozoo submit -- true; mesozoo logs 1; mesozoo wait 1');
   const figures: Figure[] = [];
   for (const load of loads.filter(({ name }) => new RegExp(options.loads).test(name)))
     figures.push(...(await measureLoad(releases, load)));

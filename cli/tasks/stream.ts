@@ -72,6 +72,8 @@ const ONCE = { retryTimeoutMs: 0 };
 const TAIL_BLOCK_BYTES = 16 * 1024;
 /** Bounds the tail of output that has few line breaks. */
 const TAIL_BYTES_PER_LINE = 4096;
+/** Longer strings are freed late, and make the heap grow. */
+const LINES_BYTES = 16 * 1024;
 const NEWLINE = 0x0a;
 
 /** The message for the `dropped` handler. */
@@ -276,7 +278,9 @@ class TaskStream {
     if (fresh.length === 0) return;
     this.offsets[stream] += fresh.length;
     this.handlers.output?.(stream, fresh);
-    this.deliverLines(stream, this.lines.get(stream)?.add(fresh) ?? []);
+    const splitter = this.lines.get(stream);
+    for (let at = 0; splitter !== undefined && at < fresh.length; at += LINES_BYTES)
+      this.deliverLines(stream, splitter.add(fresh.subarray(at, at + LINES_BYTES)));
   }
 
   private deliverLines(stream: Stream, lines: readonly string[]): void {

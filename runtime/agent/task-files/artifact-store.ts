@@ -39,11 +39,13 @@ import { readWholeFiles } from '../file-readers/whole-files.ts';
 import { measureDirectories } from '../host/disk-usage.ts';
 import { checkDisk } from '../sandbox/disk-reserve.ts';
 import { groupIntoBatches, readBatch } from './chunks.ts';
-import { OUTAGE_TIMEOUT_MS, withRetries } from './client.ts';
+import { forEachConcurrently, OUTAGE_TIMEOUT_MS, withRetries } from './client.ts';
 import { walk } from './walk.ts';
 
 const DRAFTS = 'drafts';
 const SET = 'set.json';
+/** They share commits of the file system. One of Node's four threads stays free for the journal. */
+const CONCURRENT_SYNCS = 3;
 const artifactSet = record({
   index: integer(),
   stagedAtMs: anyNumber,
@@ -241,8 +243,7 @@ async function copyBatch(
       writeFileSync(unsynced.at(-1)!, data);
       files.push({ path, mode, bytes: data.length, sha256 });
     }
-    // Files that were written together share a commit of the file system's journal.
-    for (const file of unsynced) await promisify(fsync)(file);
+    await forEachConcurrently(unsynced, CONCURRENT_SYNCS, promisify(fsync));
   } finally {
     for (const file of unsynced) closeSync(file);
   }
