@@ -91,7 +91,8 @@ export const errorCatalogue = {
   },
   QUOTA_EXCEEDED: {
     definite: true,
-    meaning: 'a hard quota, the limit on the znodes of clients, or that of a table such as the services is reached; remove something first',
+    meaning:
+      'a hard quota, the limit on the znodes of clients, or that of a table such as the services is reached; remove something first',
     zookeeper: -125,
   },
   BAD_PATH: { definite: true, meaning: 'the path is not a valid znode path', zookeeper: -8 },
