@@ -68,7 +68,7 @@ beforeAll(async () => {
   copyFileSync(join(archives, digest), join(directory, 'mesozoo.tgz'));
   mkdirSync(project);
   await installPackage(project, join(directory, 'mesozoo.tgz'), await packClient(directory));
-}, 600_000);
+}, 1_200_000);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 it('mesozoo-client takes at most 8 MB, and needs nothing else', async () => {

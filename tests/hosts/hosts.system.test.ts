@@ -158,7 +158,7 @@ describe.each(servers)(
       for (const host of [second, third])
         symlinkSync(process.execPath, host.path('/usr/local/bin/node'));
       await installWithNpm(first, network.directory);
-    }, timeout);
+    }, 3 * timeout);
     beforeEach(() => onTestFailed(() => showLogs(network)));
     afterAll(() => network.close(), timeout);
 

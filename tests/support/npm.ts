@@ -4,8 +4,11 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-/** The main package takes 10 s of cpu time to unpack. */
-const ATTEMPT_MS = 150_000;
+/**
+ * The main package takes 10 s of cpu time to unpack, and the servers of other tests' hosts, with
+ * their raised priority, can leave npm a twentieth of a core.
+ */
+const ATTEMPT_MS = 400_000;
 
 /** Installs tarballs, given by absolute paths, into a project. It does not use the registry. */
 export function installPackage(directory: string, ...tarballs: string[]): Promise<void> {
