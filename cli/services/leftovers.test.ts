@@ -19,7 +19,7 @@ function check(spec: object, services: string[], volumes: string[], options = {}
 test.each([
   ['that runs', db, ['old-db'], ['old-data', 'old-unused']],
   ['that was removed', db, [], ['old-data']],
-  ['whose data is in the VOLUME of an image', image, ['old-db'], ['old-db-at.var.db-0']],
+  ['that was removed, with data in the VOLUME of an image', image, [], ['old-db-at.var.db-0']],
 ])('a new name is refused for an application %s', async (_, spec, services, volumes) => {
   await expect(check(spec, services, volumes)).rejects.toThrow(`${volumes[0]}. To keep the data`);
   for (const options of [{ emptyVolumes: true }, { projectName: 'new' }])
@@ -29,6 +29,7 @@ test.each([
 test.each([
   ['another with other services', db, ['old-db', 'old-web'], ['old-data']],
   ['a removed one with other volumes', db, [], ['old-data', 'old-uploads']],
+  ['another that only shares the name of a service', image, ['old-db'], ['old-db-at.var.db-0']],
   ['its own volumes', db, ['old-db'], ['old-data', 'new-data']],
   ['the volume that it mounts', external, ['old-db'], ['old-data']],
 ])('an application starts beside %s', async (_, spec, services, volumes) => {

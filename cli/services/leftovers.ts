@@ -72,11 +72,11 @@ function requireNotRenamed(
   const isOfImage = (name: string) =>
     specs.some((spec) => spec.image !== undefined && name.startsWith(`${spec.name}-at.`));
   for (const [former, all] of byApplication) {
-    const left = all.filter(
-      (one) => !isMounted(one.name) && (isMounted(rename(one)) || isOfImage(rename(one))),
-    );
-    if (former === undefined || left.length === 0) continue;
     const members = services.filter((one) => one.application === former);
+    // Many applications have a service `web`, so that name alone says nothing while the other exists.
+    const mayUse = (name: string) => isMounted(name) || (members.length === 0 && isOfImage(name));
+    const left = all.filter((one) => !isMounted(one.name) && mayUse(rename(one)));
+    if (former === undefined || left.length === 0) continue;
     const isCopy =
       members.length > 0
         ? members.every((one) => specs.some(({ name }) => name === rename(one)))
