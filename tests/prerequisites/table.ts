@@ -91,6 +91,7 @@ const table = {
       'tests/services/images/',
       'tests/cluster/slurm/login.',
       'tests/cluster/lending.',
+      'tests/zookeeper/accounts.',
       'tests/zookeeper/stalls.',
       'runtime/agent/wrapper/sync.',
     ],

@@ -50,9 +50,7 @@ function askWord({ host, port }: Address, word: string): Promise<string> {
   return text(socket);
 }
 
-const asRoot = test.runIf(process.getuid!() === 0);
-
-asRoot('other accounts need a login, unless they are listed', { timeout: 180_000 }, async () => {
+test('other accounts need a login, unless they are listed', { timeout: 180_000 }, async () => {
   const { cluster, address } = await startCoord({ MESOZOO_ZOOKEEPER_ACCOUNTS: 'missing,daemon' });
   const nobody = await relayAs('nobody', address);
   for (const request of [getData('/key'), setData('/key', 'changed'), create('/other')])
@@ -73,7 +71,7 @@ asRoot('other accounts need a login, unless they are listed', { timeout: 180_000
   expect(await get(adminAsNobody, '/metrics')).toBe(200);
 });
 
-asRoot('"optional" opens the port to every account', { timeout: 180_000 }, async () => {
+test('"optional" opens the port to every account', { timeout: 180_000 }, async () => {
   const { address } = await startCoord({ MESOZOO_ZOOKEEPER_LOGIN: 'optional' });
   const nobody = await relayAs('nobody', address);
   expect(await send(nobody, setData('/key', 'changed'))).toBe(0);
