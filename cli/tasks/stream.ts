@@ -262,7 +262,7 @@ class TaskStream {
   private receiveChunk(stream: Stream, chunk: OutputChunk): void {
     // The chunk belongs to another attempt than the one we know, or an earlier chunk was lost.
     // Delivering it would break the order, so we drop it and poll now, which reads what is missing.
-    // So we do if the reader is behind.
+    // A chunk for which the reader has no room is dropped too, and read later.
     const isOutOfOrder = chunk.attemptId !== this.attemptId || chunk.offset > this.offsets[stream];
     if (isOutOfOrder || this.handlers.waitForReader?.() !== undefined) {
       this.wakeUp();
