@@ -12,6 +12,10 @@ import { getWorkingDirectory } from './tasks/options/submit-environment.ts';
 /** One Ctrl-C may arrive twice: from the terminal, and forwarded by the launcher. */
 const SAME_SIGNAL_MS = 300;
 
+const BULK_COMMANDS = ['submit', 'logs', 'attach', 'exec', 'cp', 'forward', 'srun'];
+/** A changed V8 flag voids the code cache of what is loaded later, and a short run needs none. */
+const TUNE_GC_AFTER_MS = 250;
+
 const outputClosed = new Set<() => void>();
 
 const platform: Platform = {
@@ -58,6 +62,11 @@ exitOnOutputError(commandName === 'slurm' ? slurmCommandName : 'mesozoo', () => 
   for (const handler of outputClosed) handler();
   outputClosed.clear();
 });
+
+if (process.argv.slice(2, 4).some((word) => BULK_COMMANDS.includes(word)))
+  setTimeout(async () => {
+    (await import('#runtime/process/v8-flags.ts')).tuneForBulkData();
+  }, TUNE_GC_AFTER_MS).unref();
 
 const clusterCommands: CommandTable = {
   up: async () => (await import('./up/commands.ts')).addUp,

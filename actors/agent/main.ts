@@ -57,6 +57,7 @@ import { findLocalIp, isLocalIp } from '#runtime/net/local-address.ts';
 import { collectProcessMetrics } from '#runtime/process/process-info.ts';
 import { getProgramArgs } from '#runtime/process/programs.ts';
 import { runProcess } from '#runtime/process/run.ts';
+import { tuneForBulkData } from '#runtime/process/v8-flags.ts';
 import { version } from '#runtime/process/version.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
 import { ProxyClient } from '#runtime/proxy/proxy-client.ts';
@@ -82,6 +83,7 @@ import type { AgentPorts } from './model/ports.ts';
 /** The supervisor kills a cleanup that takes long, and a cleanup needs no GPU. */
 const CLEANUP_GPU_TIMEOUT_SECONDS = 5;
 
+tuneForBulkData();
 void runProcess({
   kind: 'agent',
   name: (config) => config.name ?? config.hostname,

@@ -1,4 +1,4 @@
-/** V8 garbage collector flags for the server processes. */
+/** V8 garbage collector flags for the servers, and for commands that move data. */
 import { setFlagsFromString } from 'node:v8';
 
 /**
@@ -25,11 +25,25 @@ export function countBuffersWithHeap(): void {
  * is answered (decision 23). The same holds for the requests of a proxy.
  */
 export function tuneForShortLivedObjects(): void {
+  collectBuffersEarly();
+  // Otherwise one scavenge that finds in-flight writes alive makes V8 allocate all later writes in
+  // the old generation.
+  setFlagsFromString('--no-allocation-site-pretenuring');
+}
+
+/**
+ * For processes through which output and files pass. By default, their small heap gets a major GC
+ * for every 5 MiB of buffers, which costs twice as much as moving the bytes.
+ */
+export function tuneForBulkData(): void {
+  reduceMajorGcFrequency();
+  countBuffersWithHeap();
+  collectBuffersEarly();
+}
+
+function collectBuffersEarly(): void {
   // Young buffers are collected at twice this size. By default, V8 would reach its external memory
   // limit first. Later versions of V8 lack the flag, and would print an error.
   if (process.versions.node.startsWith('24.'))
     setFlagsFromString('--scavenger-max-new-space-capacity-mb=4');
-  // Otherwise one scavenge that finds in-flight writes alive makes V8 allocate all later writes in
-  // the old generation.
-  setFlagsFromString('--no-allocation-site-pretenuring');
 }
