@@ -1,31 +1,33 @@
 import { expect, test } from 'vitest';
-import { LineSplitter } from './line-splitter.ts';
+import { decodeLines, LineSplitter, prefixLines } from './line-splitter.ts';
 
-const bytes = (text: string) => new TextEncoder().encode(text);
+function split(bytes: Buffer, chunkBytes: number): Buffer[] {
+  const splitter = new LineSplitter();
+  const all = [];
+  for (let from = 0; from < bytes.length; from += chunkBytes)
+    all.push(splitter.add(bytes.subarray(from, from + chunkBytes)));
+  return [...all, splitter.flush()].filter((lines) => lines !== undefined);
+}
 
 test('lines are reassembled wherever chunks end, even inside a character', () => {
-  const text = 'one\n\nzwölf → 12\nrest';
-  for (let length = 1; length <= bytes(text).length; length += 1) {
-    const splitter = new LineSplitter();
-    const lines: string[] = [];
-    for (let from = 0; from < bytes(text).length; from += length)
-      lines.push(...splitter.add(bytes(text).subarray(from, from + length)));
-    expect([...lines, ...splitter.flush()]).toEqual(['one', '', 'zwölf → 12', 'rest']);
-  }
+  const bytes = Buffer.from('one\n\nzwölf → 12\nrest');
+  for (let length = 1; length <= bytes.length; length += 1)
+    expect(split(bytes, length).flatMap(decodeLines)).toEqual(['one', '', 'zwölf → 12', 'rest']);
 });
 
-test('an endless line is emitted in parts, with bounded memory', () => {
-  const splitter = new LineSplitter();
-  const piece = bytes('x'.repeat(64 * 1024));
-  const lines = Array.from({ length: 100 }, () => splitter.add(piece)).flat();
-  expect(lines.length).toBeGreaterThan(4);
-  const rest = splitter.flush();
-  expect([...lines, ...rest].join('')).toHaveLength(100 * piece.length);
-  expect(rest.join('').length).toBeLessThan(2 * 1024 * 1024);
+test('an endless line is emitted in parts, with bounded memory and whole characters', () => {
+  const text = '→'.repeat(2_000_000);
+  const lines = split(Buffer.from(text), 64 * 1024).flatMap(decodeLines);
+  expect(lines.join('') === text).toBe(true);
+  expect(Math.max(...lines.map((line) => Buffer.byteLength(line)))).toBeLessThan(2 * 1024 * 1024);
 });
 
-test('a truncated last character becomes the replacement character', () => {
-  const splitter = new LineSplitter();
-  expect(splitter.add(bytes('ö').subarray(0, 1))).toEqual([]);
-  expect(splitter.flush()).toEqual(['\ufffd']);
+test('a prefix changes no byte of the lines, whatever their encoding', () => {
+  const latin1 = Buffer.from('zwölf $&\n\nend', 'latin1');
+  const prefixed = split(latin1, 4).map((lines) => prefixLines('é$& │ ', lines));
+  const expected = ['zwölf $&\n', '\n', 'end\n'].flatMap((line) => [
+    Buffer.from('é$& │ '),
+    Buffer.from(line, 'latin1'),
+  ]);
+  expect(Buffer.concat(prefixed)).toEqual(Buffer.concat(expected));
 });

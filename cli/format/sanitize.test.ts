@@ -38,17 +38,13 @@ test('tables and lines remove untrusted escape sequences, but keep their own col
   );
 
   const lines: string[] = [];
-  const same = (text: string) => text;
   const printer = createJobPrinter(
     { name: 'j', tasks: [{ name: 'n' }] } as never,
-    (line) => lines.push(line),
-    {
-      state: same,
-      dim: same,
-    },
+    (line) => lines.push(String(line)),
+    String,
   );
   printer.changed({ ...task, message: evil });
   // A task's own output is passed through unchanged.
-  printer.lines({ name: 'n', taskId: 't' } as never, 'stdout', [`${esc}[1mbold`]);
-  expect(lines).toEqual([`n  TASK_FAILED ${shown}`, `n  │ ${esc}[1mbold`]);
+  printer.lines({ name: 'n', taskId: 't' } as never, 'stdout', Buffer.from(`${esc}[1mbold\n`));
+  expect(lines).toEqual([`n  TASK_FAILED ${shown}\n`, `n  │ ${esc}[1mbold\n`]);
 });

@@ -8,7 +8,9 @@ import type {
 import type { Context } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { printResult } from '../core/print-result.ts';
+import { decodeLines } from '../format/line-splitter.ts';
 import type { Stream } from '../tasks/stream.ts';
+import { streamMarks } from '../tasks/stream.ts';
 import type { NoteSummary } from './file/notes.ts';
 import {
   formatChange,
@@ -17,7 +19,7 @@ import {
   formatReadiness,
   formatState,
 } from './format.ts';
-import { readLines, streamMarks } from './logs.ts';
+import { readLines } from './logs.ts';
 import { ProgressReporter } from './progress.ts';
 import { pollStatus, runUntilInterrupt } from './requests.ts';
 
@@ -158,10 +160,10 @@ async function reportFailure(
   if (failure) lines.push(formatFailure(failure));
   let output: Record<Stream, string> | undefined;
   if (failure?.taskId !== undefined)
-    await readLines(context, failure.taskId, { tail: FAILURE_LINES }, (stream, line) => {
+    await readLines(context, failure.taskId, { tail: FAILURE_LINES }, (stream, read) => {
       output ??= { stdout: '', stderr: '' };
-      output[stream] += `${line}\n`;
-      lines.push(`  ${streamMarks[stream]} ${line}`);
+      output[stream] += read.toString();
+      for (const line of decodeLines(read)) lines.push(`  ${streamMarks[stream]} ${line}`);
     });
   if (state === 'rolledBack')
     lines.push(

@@ -6,7 +6,8 @@ import { formatEnd } from '#protocol/services/service-alerts.ts';
 import type { InstanceEnd, InstanceView, ServiceStatus } from '#protocol/services/service-views.ts';
 import { type Context, waitForReader } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
-import { followTask, type Stream } from '../tasks/stream.ts';
+import { decodeLines, type Lines, prefixLines } from '../format/line-splitter.ts';
+import { followTask, type Stream, streamMarks } from '../tasks/stream.ts';
 import { formatMessage } from './format.ts';
 import { pollStatus, runUntilInterrupt, send } from './requests.ts';
 
@@ -24,8 +25,6 @@ interface ReadOptions {
   readonly signal?: AbortSignal;
 }
 
-/** As in the output of a job. */
-export const streamMarks = { stdout: '│', stderr: '┆' } as const;
 const streams = ['stdout', 'stderr'] as const;
 /** Each followed instance costs the master three requests per second. */
 const INSTANCES_MAX = 32;
@@ -44,9 +43,12 @@ export async function printLogs(
     return status.instances.filter(({ index, taskId }) => taskId && shown.includes(index));
   };
   const print = ({ index, version, taskId }: InstanceView | InstanceEnd, how: ReadOptions) =>
-    readLines(context, taskId!, how, (stream, line) => {
-      if (context.json) context.printJson({ index, version, taskId, stream, line }, 'line');
-      else context.print(`${name}[${index}] v${version} ${streamMarks[stream]} ${line}\n`);
+    readLines(context, taskId!, how, (stream, lines) => {
+      if (context.json)
+        for (const line of decodeLines(lines))
+          context.printJson({ index, version, taskId, stream, line }, 'line');
+      else
+        context.print(prefixLines(`${name}[${index}] v${version} ${streamMarks[stream]} `, lines));
     });
 
   const first = await send(context, 'service.status', { name });
@@ -115,7 +117,7 @@ export async function readLines(
   context: Context,
   taskId: string,
   { tail, signal }: ReadOptions,
-  onLine: (stream: Stream, line: string) => void,
+  onLines: (stream: Stream, lines: Lines) => void,
 ): Promise<boolean> {
   let missed: MesozooError | undefined;
   let hasGap = false;
@@ -125,9 +127,7 @@ export async function readLines(
       taskId,
       { streams, tail, signal, untilEnd: signal !== undefined },
       {
-        lines: (stream, lines) => {
-          for (const line of lines) onLine(stream, line);
-        },
+        lines: onLines,
         waitForReader: () => waitForReader(context),
         changed: ({ request, number }) => {
           if (request.output)
@@ -135,7 +135,7 @@ export async function readLines(
         },
         dropped: (stream, bytes) => {
           hasGap = true;
-          onLine(stream, `mesozoo: ${bytes} bytes were dropped`);
+          onLines(stream, Buffer.from(`mesozoo: ${bytes} bytes were dropped\n`));
         },
         missed: (error) => {
           missed = error;

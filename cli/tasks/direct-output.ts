@@ -19,6 +19,10 @@ const RUN_MS = 5_000;
 /** After a refusal. It lasts if the caller may read only output, or the agent is of an older release. */
 const REFUSAL_PAUSE_MS = 60_000;
 
+export function isLong(bytes: number): boolean {
+  return bytes >= DIRECT_FROM_BYTES;
+}
+
 export class DirectOutput {
   private readonly connection: Connection;
   private readonly taskId: string;
@@ -38,7 +42,7 @@ export class DirectOutput {
    */
   async *read({ attemptId, stream, from, to }: OutputRange): AsyncGenerator<Uint8Array> {
     const { clock } = this.connection.ports;
-    if (to - from < DIRECT_FROM_BYTES || clock.monotonicMs() < this.pausedUntilMs) return;
+    if (clock.monotonicMs() < this.pausedUntilMs) return;
     try {
       // Most commands never get here, and start faster without these modules.
       const { openTaskDirectory } = await import('./task-directory.ts');

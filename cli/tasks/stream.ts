@@ -16,19 +16,21 @@ import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { AttemptView, OutputChunk, TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { LineSplitter } from '../format/line-splitter.ts';
+import { LineSplitter, type Lines } from '../format/line-splitter.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
 import { sanitize } from '../format/sanitize.ts';
-import { DirectOutput } from './direct-output.ts';
+import { DirectOutput, isLong } from './direct-output.ts';
 
 export type Stream = 'stdout' | 'stderr';
+
+/** Precedes a line where the output of several tasks is mixed. */
+export const streamMarks = { stdout: '│', stderr: '┆' } as const;
 
 export interface TaskStreamHandlers {
   /** Called for the initial state and for each change. */
   changed?(task: TaskView): void;
   output?(stream: Stream, bytes: Uint8Array): void;
-  /** Called with the next lines of output, without their newlines. */
-  lines?(stream: Stream, lines: readonly string[]): void;
+  lines?(stream: Stream, lines: Lines): void;
   /** Returns a promise if the reader is behind. No output is read until it resolves. */
   waitForReader?(): Promise<void> | undefined;
   /** Called for a gap: the agent has already discarded this many bytes. */
@@ -53,6 +55,8 @@ export interface TaskStreamOptions {
    * master instead of giving up.
    */
   readonly waitsForOutput?: boolean;
+  /** Shared by the followers that feed one reader. Only one of them reads long output at a time. */
+  readonly longReads?: { last: Promise<unknown> };
   /** Stops following. The returned promise then never settles. */
   readonly signal?: AbortSignal;
 }
@@ -72,8 +76,8 @@ const ONCE = { retryTimeoutMs: 0 };
 const TAIL_BLOCK_BYTES = 16 * 1024;
 /** Bounds the tail of output that has few line breaks. */
 const TAIL_BYTES_PER_LINE = 4096;
-/** Longer strings are freed late, and make the heap grow. */
-const LINES_BYTES = 16 * 1024;
+/** Handlers turn lines into strings. Longer ones are freed late, and make the heap grow. */
+const LINES_BYTES = 64 * 1024;
 const NEWLINE = 0x0a;
 
 /** The message for the `dropped` handler. */
@@ -140,6 +144,7 @@ class TaskStream {
   private wake: (() => void) | undefined;
   private unavailableSinceMs: number | undefined;
   private isWakePending = false;
+  private isCatchingUp = false;
   private timer: Timer | undefined;
 
   constructor(
@@ -166,7 +171,7 @@ class TaskStream {
       this.subscriptions.push(
         transport.subscribe(
           subjects.taskLogs(outputTopic(taskId, this.rank) as never, stream),
-          ({ payload }) => this.receiveChunk(stream, decodeEvent<OutputChunk>(payload)),
+          ({ payload }) => this.receiveChunk(stream, payload),
         ),
       );
   }
@@ -259,12 +264,13 @@ class TaskStream {
     if (lease) this.leaseUntilMs = clock.monotonicMs() + lease.leaseMs / 3;
   }
 
-  private receiveChunk(stream: Stream, chunk: OutputChunk): void {
+  private receiveChunk(stream: Stream, payload: Uint8Array): void {
+    const hasRoom = !this.isCatchingUp && this.handlers.waitForReader?.() === undefined;
+    const chunk = hasRoom ? decodeEvent<OutputChunk>(payload) : undefined;
     // The chunk belongs to another attempt than the one we know, or an earlier chunk was lost.
     // Delivering it would break the order, so we drop it and poll now, which reads what is missing.
     // A chunk for which the reader has no room is dropped too, and read later.
-    const isOutOfOrder = chunk.attemptId !== this.attemptId || chunk.offset > this.offsets[stream];
-    if (isOutOfOrder || this.handlers.waitForReader?.() !== undefined) {
+    if (!chunk || chunk.attemptId !== this.attemptId || chunk.offset > this.offsets[stream]) {
       this.wakeUp();
       return;
     }
@@ -283,8 +289,8 @@ class TaskStream {
       this.deliverLines(stream, splitter.add(fresh.subarray(at, at + LINES_BYTES)));
   }
 
-  private deliverLines(stream: Stream, lines: readonly string[]): void {
-    if (lines.length > 0) this.handlers.lines!(stream, lines);
+  private deliverLines(stream: Stream, lines: Lines | undefined): void {
+    if (lines !== undefined) this.handlers.lines!(stream, lines);
   }
 
   /** Rejects while no output can be read. The stream then stays in `skipped` for the next try. */
@@ -370,8 +376,17 @@ class TaskStream {
       waitsForOutput ||= isExpected;
       end = Math.min(end, reply.size);
       if (reply.size > end) this.isWakePending = true;
-      if (this.offsets[stream] < end) await this.readFromAgent(stream, end);
+      if (isLong(end - this.offsets[stream])) await this.readInTurn(stream, end);
     }
+  }
+
+  private async readInTurn(stream: Stream, to: number): Promise<void> {
+    const { longReads = { last: Promise.resolve() } } = this.options;
+    const read = () => this.readFromAgent(stream, to);
+    longReads.last = longReads.last.then(read, read);
+    this.isCatchingUp = true;
+    await longReads.last;
+    this.isCatchingUp = false;
   }
 
   /** An agent refuses the attempt's id if the grant that we get is already for a later one. */

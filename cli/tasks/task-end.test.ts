@@ -39,9 +39,8 @@ test.each([
   expect(formatFailure(task)).toBe('why');
 
   const lines: string[] = [];
-  const plain = { state: String, dim: String };
-  createJobPrinter({ tasks: [] }, (line) => lines.push(line), plain).changed(task);
-  expect(lines).toEqual(['n  TASK_FAILED why']);
+  createJobPrinter({ tasks: [] }, (line) => lines.push(String(line)), String).changed(task);
+  expect(lines).toEqual(['n  TASK_FAILED why\n']);
 
   const ordinary = taskView({ taskId: 'u', state: 'TASK_FAILED', exitCode: 3 });
   expect(formatFailureCauses([ordinary, task, task])).toEqual(['task 1 (and 1 more): why']);

@@ -106,11 +106,8 @@ async function submitAndFollowJob(
     }
     const printer = createJobPrinter(
       job,
-      (text) => void (context.json || context.print(`${text}\n`)),
-      {
-        state: (state) => formatState(state, context.coloured),
-        dim: (text) => text,
-      },
+      (output) => void (context.json || context.print(output)),
+      (state) => formatState(state, context.coloured),
     );
     let hasGap = false;
     const gap = (message: string) => {

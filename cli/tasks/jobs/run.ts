@@ -8,6 +8,7 @@ import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import { formatExit } from '#protocol/tasks/text/format-result.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
+import { type Lines, prefixLines } from '../../format/line-splitter.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { createRunKey, killUnlessEnded, submitTask } from '../requests.ts';
 import {
@@ -15,7 +16,9 @@ import {
   formatDroppedOutput,
   formatMissedOutput,
   type Stream,
+  streamMarks,
   type TaskStreamHandlers,
+  type TaskStreamOptions,
   watchTaskEvents,
 } from '../stream.ts';
 import type { Job } from './job.ts';
@@ -30,8 +33,7 @@ export interface JobListener {
       'name' | 'taskId' | 'state' | 'agentId' | 'exitCode' | 'signal' | 'reason' | 'message'
     >,
   ): void;
-  /** Called with the next lines of output, without their newlines. */
-  lines(task: SubmittedTask, stream: Stream, lines: readonly string[]): void;
+  lines(task: SubmittedTask, stream: Stream, lines: Lines): void;
   waitForReader?: TaskStreamHandlers['waitForReader'];
   /** Called if a part of a task's output is gone, or cannot be read. */
   gap(message: string): void;
@@ -76,8 +78,9 @@ export async function runJob(
     const tasks = await submitTasks(connection, job, sending);
     listener.submitted?.(tasks);
     reporter.begin(tasks);
+    const longReads = { last: Promise.resolve() };
     return await mapConcurrently(tasks, (task) =>
-      reporter.follow(task.taskId, followLines(connection, task, listener)),
+      reporter.follow(task.taskId, followLines(connection, task, listener, longReads)),
     );
   } finally {
     subscription.unsubscribe();
@@ -145,11 +148,12 @@ function followLines(
   connection: Connection,
   task: SubmittedTask,
   listener: JobListener,
+  longReads: TaskStreamOptions['longReads'],
 ): Promise<TaskView> {
   return followTask(
     connection,
     task.taskId,
-    { streams: ['stdout', 'stderr'], untilEnd: true, waitsForOutput: true },
+    { streams: ['stdout', 'stderr'], untilEnd: true, waitsForOutput: true, longReads },
     {
       dropped: (stream, bytes) =>
         listener.gap(formatDroppedOutput(formatTaskNumber(task), stream, bytes)),
@@ -182,20 +186,19 @@ async function mapConcurrently<Item, Result>(
  */
 export function createJobPrinter(
   job: Job,
-  line: (text: string) => void,
-  style: { state(state: TaskEvent['state']): string; dim(text: string): string },
+  print: (output: string | Uint8Array) => void,
+  formatState: (state: TaskEvent['state']) => string,
 ): Omit<JobListener, 'gap'> {
   const width = job.tasks.reduce((widest, { name }) => Math.max(widest, name.length), 0);
   return {
     changed: (event) => {
       const detail = formatDetail(event) ?? '';
       const name = sanitize(event.name).padEnd(width);
-      line(`${name}  ${style.state(event.state)} ${style.dim(sanitize(detail))}`.trimEnd());
+      const line = `${name}  ${formatState(event.state)} ${sanitize(detail)}`;
+      print(`${line.trimEnd()}\n`);
     },
-    lines: (task, stream, lines) => {
-      const prefix = `${task.name.padEnd(width)}  ${style.dim(stream === 'stdout' ? '│' : '┆')} `;
-      line(prefix + lines.join(`\n${prefix}`));
-    },
+    lines: (task, stream, lines) =>
+      print(prefixLines(`${task.name.padEnd(width)}  ${streamMarks[stream]} `, lines)),
   };
 }
 

@@ -3,7 +3,7 @@
  * account.
  */
 import { randomUUID } from 'node:crypto';
-import { constants, type Stats } from 'node:fs';
+import { constants, lstatSync, type Stats } from 'node:fs';
 import {
   access,
   glob,
@@ -26,6 +26,7 @@ import type {
   FileEntry,
   FileReplies,
 } from '#protocol/tasks/spec/task-files.ts';
+import { tryRead } from '../../basics/try-read.ts';
 import { getDroppedBytes } from '../sandbox/output-file.ts';
 import { isFull } from './file-errors.ts';
 import { listSandbox, readSandbox } from './sandbox-operations.ts';
@@ -90,31 +91,32 @@ export const operations = {
     length: number,
     mounts: Mounts = [],
   ): Promise<FileBatch> {
-    // Whatever blocks below is in a directory that has just answered.
-    const directories = new Map<string, string | undefined>();
-    for (const directory of new Set(paths.map(dirname)))
-      directories.set(directory, await find(roots, directory, mounts).catch(() => undefined));
-    const locate = (path: string) => {
-      const [directory, name] = [directories.get(dirname(path)), basename(path)];
-      // Only `read` checks these for dropped output.
-      return directory === undefined || /^std(out|err)$/.test(name)
-        ? undefined
-        : join(directory, name);
-    };
-    return readWholeFiles(paths.map(locate), Math.min(length, limits.rawChunkBytes));
+    const locate = await findDirectories(roots, paths, mounts);
+    // Only `read` checks these for dropped output.
+    const isOutput = (path: string) => /^std(out|err)$/.test(basename(path));
+    const found = paths.map((path) => (isOutput(path) ? undefined : locate(path)));
+    return readWholeFiles(found, Math.min(length, limits.rawChunkBytes));
   },
 
   readAnywhere: readChunk,
   listSandbox,
   readSandbox,
 
-  /** Returns the path itself if it exists; otherwise expands it as a glob. */
-  async match(directory: string, path: string): Promise<string[]> {
-    if (await lstat(join(directory, path)).catch(() => false)) return [path];
-    const found: string[] = [];
-    for await (const each of glob(path, { cwd: directory }))
-      if (found.push(each) > limits.artifactFilesPerTask) break;
-    return found;
+  /**
+   * Returns the path itself if it exists in the first root; otherwise expands it as a glob. A regular
+   * file has its `entry`, which spares the caller a `list` of each.
+   */
+  async match(roots: Roots, pattern: string): Promise<{ path: string; entry?: FileEntry }[]> {
+    if (await lstat(join(roots[0]!, pattern)).catch(() => false)) return [{ path: pattern }];
+    const paths: string[] = [];
+    for await (const path of glob(pattern, { cwd: roots[0]! }))
+      if (paths.push(path) > limits.artifactFilesPerTask) break;
+    const locate = await findDirectories(roots, paths);
+    return paths.map((path) => {
+      const onHost = locate(path);
+      const found = onHost === undefined ? undefined : tryRead(() => lstatSync(onHost));
+      return found?.isFile() ? { path, entry: toFileEntry(basename(path), found) } : { path };
+    });
   },
 
   /** Appends to an existing regular file. A path such as /dev/stderr would not be the task's here. */
@@ -162,7 +164,7 @@ export async function readChunk(path: string, offset: number, length: number): P
   try {
     const found = await file.stat();
     if (!found.isFile()) throw new MesozooError('NO_FILE', 'it is not a regular file');
-    const buffer = Buffer.alloc(Math.max(0, Math.min(length, found.size - offset)));
+    const buffer = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, found.size - offset)));
     const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
     const data = buffer.subarray(0, bytesRead);
     return { data, crc32: crc32(data), size: found.size, modifiedAtMs: found.mtimeMs };
@@ -185,6 +187,20 @@ async function find(roots: Roots, path: string, mounts: Mounts = []): Promise<st
     'NO_FILE',
     rootExists ? 'there is no such file' : `${roots[0]} does not exist`,
   );
+}
+
+/**
+ * Finds each directory of `paths` once, and returns a function that gives a path on the host, unless
+ * its directory was not found. The caller may block there, since the directory has just answered.
+ */
+async function findDirectories(roots: Roots, paths: readonly string[], mounts: Mounts = []) {
+  const directories = new Map<string, string | undefined>();
+  for (const directory of new Set(paths.map(dirname)))
+    directories.set(directory, await find(roots, directory, mounts).catch(() => undefined));
+  return (path: string): string | undefined => {
+    const directory = directories.get(dirname(path));
+    return directory && join(directory, basename(path));
+  };
 }
 
 /**

@@ -4,17 +4,9 @@
  * has more sandboxes than an agent retains.
  */
 
+import { execFile } from 'node:child_process';
 import { createHash, hash, randomUUID } from 'node:crypto';
-import {
-  closeSync,
-  fsync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { mkdir, open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join, normalize } from 'node:path';
 import { promisify } from 'node:util';
@@ -28,6 +20,7 @@ import {
   type ArtifactSet,
   type FileBatch,
   type FileChunk,
+  type FileEntry,
   type FileReplies,
   isBelow,
 } from '#protocol/tasks/spec/task-files.ts';
@@ -46,6 +39,7 @@ const DRAFTS = 'drafts';
 const SET = 'set.json';
 /** They share commits of the file system. One of Node's four threads stays free for the journal. */
 const CONCURRENT_SYNCS = 3;
+const SINGLE_SYNCS_MAX = 100;
 const artifactSet = record({
   index: integer(),
   stagedAtMs: anyNumber,
@@ -106,7 +100,8 @@ export class ArtifactStore {
       for (const batch of groupIntoBatches(found.files.values()))
         files.push(...(await copyBatch(batch, staging, origin)));
       const set: ArtifactSet = { index, stagedAtMs, directories: [...found.directories], files };
-      await writeFile(join(staging, SET), JSON.stringify(set), { flush: true });
+      await writeFile(join(staging, SET), JSON.stringify(set));
+      await syncFiles(staging);
       await mkdir(dirname(target), { recursive: true });
       await rm(target, everything);
       await rename(staging, target);
@@ -190,12 +185,12 @@ async function findAll(patterns: readonly string[], { read, roots }: ArtifactOri
   const files = new Map<string, FoundFile>();
   const directories = new Set<string>();
   const noFile = (message: string) => new MesozooError('NO_FILE', message);
-  const collect = async (match: string) => {
+  const collect = async (match: string, entry: FileEntry | undefined) => {
     if (!isBelow(match)) throw noFile("it is outside the task's directory");
-    for await (const { path, kind, mode, bytes } of walk(
-      (...page) => read('list', roots, ...page),
-      match,
-    )) {
+    const entries = entry
+      ? [{ ...entry, path: match }]
+      : walk((...page) => read('list', roots, ...page), match);
+    for await (const { path, kind, mode, bytes } of entries) {
       if (kind === 'other')
         throw noFile(`${path} is not a regular file of the task; pack it with tar`);
       if (kind === 'file') files.set(path, { path, mode, bytes });
@@ -208,12 +203,12 @@ async function findAll(patterns: readonly string[], { read, roots }: ArtifactOri
   };
   for (const pattern of patterns)
     try {
-      const matches = await read('match', roots[0]!, normalize(pattern).replace(/\/$/, ''));
+      const matches = await read('match', roots, normalize(pattern).replace(/\/$/, ''));
       if (matches.length === 0)
         throw noFile(
           "there is no such file in the task's working directory; write it there, or correct --artifact",
         );
-      for (const match of matches) await collect(match);
+      for (const { path, entry } of matches) await collect(path, entry);
     } catch (error) {
       throw toFileError(error, `cannot collect the artifact ${pattern}`);
     }
@@ -230,22 +225,15 @@ async function copyBatch(
     origin.read('readFiles', origin.roots, paths, limits.rawChunkBytes),
   );
   const files: ArtifactFile[] = [];
-  const unsynced: number[] = [];
-  try {
-    for (const [at, { path, mode }] of batch.entries()) {
-      const data = contents[at]?.data;
-      if (data === undefined) {
-        files.push({ path, mode, ...(await copy(path, staging, origin)) });
-        continue;
-      }
-      const sha256 = hash('sha256', data);
-      unsynced.push(openSync(join(staging, sha256), 'w'));
-      writeFileSync(unsynced.at(-1)!, data);
-      files.push({ path, mode, bytes: data.length, sha256 });
+  for (const [at, { path, mode }] of batch.entries()) {
+    const data = contents[at]?.data;
+    if (data === undefined) {
+      files.push({ path, mode, ...(await copy(path, staging, origin)) });
+      continue;
     }
-    await forEachConcurrently(unsynced, CONCURRENT_SYNCS, promisify(fsync));
-  } finally {
-    for (const file of unsynced) closeSync(file);
+    const sha256 = hash('sha256', data);
+    writeFileSync(join(staging, sha256), data);
+    files.push({ path, mode, bytes: data.length, sha256 });
   }
   origin.signal.throwIfAborted();
   return files;
@@ -269,15 +257,25 @@ async function copy(path: string, staging: string, { read, roots, signal }: Arti
     }
   }
   const part = join(staging, 'part');
-  await writeFile(part, pieces(), { flush: true, signal });
+  await writeFile(part, pieces(), { signal });
   const sha256 = digest.digest('hex');
   await rename(part, join(staging, sha256));
   return { bytes, sha256 };
 }
 
+/** Syncing the whole file system also waits for others' writes, so it pays only for many files. */
+async function syncFiles(directory: string): Promise<void> {
+  const names = await readdir(directory);
+  if (names.length <= SINGLE_SYNCS_MAX)
+    return forEachConcurrently(names, CONCURRENT_SYNCS, (name) => sync(join(directory, name)));
+  await promisify(execFile)('sync', ['-f', directory]).catch((error) => {
+    throw new MesozooError('UNAVAILABLE', error.message);
+  });
+}
+
 async function sync(path: string): Promise<void> {
-  const directory = await open(path);
-  await directory.sync().finally(() => directory.close());
+  const file = await open(path);
+  await file.sync().finally(() => file.close());
 }
 
 function ignoreMissing(error: NodeJS.ErrnoException): undefined {
