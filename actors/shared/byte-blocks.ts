@@ -25,13 +25,15 @@ export class ByteBlocks {
     }
   }
 
-  /**
-   * Returns the bytes from `offset` to the end of its block. Empty if none have been pushed yet.
-   */
-  read(offset: number): Uint8Array {
-    const index = Math.floor((offset - this.first) / BLOCK_BYTES);
-    const begin = this.first + index * BLOCK_BYTES;
-    return (this.blocks[index] ?? NONE).subarray(offset - begin, Math.max(0, this.end - begin));
+  /** The range must have been pushed, and not dropped. */
+  read(from: number, to: number): Uint8Array {
+    const parts: Uint8Array[] = [];
+    for (let at = from; at < to; at += parts.at(-1)!.length) {
+      const index = Math.floor((at - this.first) / BLOCK_BYTES);
+      const begin = this.first + index * BLOCK_BYTES;
+      parts.push(this.blocks[index]!.subarray(at - begin, to - begin));
+    }
+    return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
   }
 
   /** Releases the blocks before `offset`. */
@@ -42,5 +44,3 @@ export class ByteBlocks {
     }
   }
 }
-
-const NONE = new Uint8Array(0);

@@ -136,6 +136,23 @@ describe('a channel', () => {
     expect([a.pipe.isPaused, a.said.length]).toEqual([false, 1]);
   });
 
+  it('sends short writes at once, and joins those behind bulk data into large messages', () => {
+    const { make } = pair();
+    const [a, b] = [make('out'), make('in')];
+    const deliver = (from: typeof a, to: typeof a) =>
+      from.said.splice(0).map((message) => {
+        to.channel.receive(message);
+        return message.type === 'data' && message.data.length / 1024;
+      });
+    b.channel.sendAck();
+    deliver(b, a);
+    for (const kib of [1, 1, 64, 64, 64, 64, 64, 64])
+      a.channel.handlers.data(new Uint8Array(kib * 1024));
+    expect(deliver(a, b)).toEqual([1, 1, 64, 256]);
+    deliver(b, a);
+    expect(deliver(a, b)).toEqual([64]);
+  });
+
   it('that restarts skips the bytes that have arrived, and one that joins appends to them', () => {
     for (const [joins, expected] of [
       [false, 'abcdef'],

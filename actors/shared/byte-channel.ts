@@ -5,6 +5,7 @@
  * most one window is buffered per direction; beyond that the pipe is paused and the peer waits.
  */
 import {
+  CHANNEL_MESSAGE_BYTES,
   CHANNEL_WINDOW_BYTES,
   type ChannelMessage,
   type ChannelMessages,
@@ -31,6 +32,8 @@ export interface ByteChannelOptions {
 
 /** Ticks without progress after which the unacknowledged bytes are retransmitted. */
 const RETRANSMIT_AFTER_TICKS = 2;
+/** With less in flight, data is sent at once, as keystrokes and short requests must be. */
+const BUSY_FROM_BYTES = 32 * 1024;
 
 export class ByteChannel {
   /** Must be set right after `handlers` were passed to the pipe. */
@@ -55,6 +58,7 @@ export class ByteChannel {
   /** The offset of the next byte for the pipe. May be set together with `pipe`. */
   received = 0;
   private allReceived: boolean;
+  private sentWindow = 0;
 
   constructor(options: ByteChannelOptions) {
     this.options = options;
@@ -66,7 +70,8 @@ export class ByteChannel {
         this.hasEnded = true;
         this.flush();
       },
-      drained: () => this.sendAck(),
+      // With a wider window the peer is not waiting, and its next data gets an acknowledgement.
+      drained: () => void (this.sentWindow < CHANNEL_WINDOW_BYTES / 2 && this.sendAck()),
       closed: () => this.pipeClosed(),
     };
   }
@@ -100,6 +105,7 @@ export class ByteChannel {
     if (this.isClosed || this.options.direction === 'out') return;
     const { channel, sendMessage } = this.options;
     const window = Math.max(0, CHANNEL_WINDOW_BYTES - (this.pipe?.waitingBytes ?? 0));
+    this.sentWindow = window;
     // The end of the stream counts as one more byte, so that it is acknowledged too.
     sendMessage({ type: 'ack', channel, upTo: this.received + (this.allReceived ? 1 : 0), window });
   }
@@ -122,8 +128,14 @@ export class ByteChannel {
 
   private flush(): void {
     if (this.base === undefined || this.isClosed || this.endIsSent) return;
-    while (this.sent < Math.min(this.buffer.end, this.sendableUpTo))
-      this.send(this.buffer.read(this.sent).subarray(0, this.sendableUpTo - this.sent));
+    const upTo = Math.min(this.buffer.end, this.sendableUpTo);
+    while (this.sent < upTo) {
+      // A message costs NATS and both ends more than its bytes. So a busy channel waits for a full
+      // one, or for the acknowledgement that is on its way.
+      const isBusy = !this.hasEnded && this.sent - this.acknowledged >= BUSY_FROM_BYTES;
+      if (isBusy && upTo - this.sent < CHANNEL_MESSAGE_BYTES) return;
+      this.send(this.buffer.read(this.sent, Math.min(upTo, this.sent + CHANNEL_MESSAGE_BYTES)));
+    }
     if (this.hasEnded && !this.endIsSent && this.sent === this.buffer.end)
       this.send(new Uint8Array(0));
   }

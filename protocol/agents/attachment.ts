@@ -34,6 +34,8 @@ export const INPUT_CHANNEL = 0;
 export const OUTPUT_CHANNELS = { stdout: 1, stderr: 2 } as const;
 /** The maximum bytes of a channel that are in flight or buffered at the receiver. */
 export const CHANNEL_WINDOW_BYTES = 1024 * 1024;
+/** The most data that a sender puts into one message. */
+export const CHANNEL_MESSAGE_BYTES = 256 * 1024;
 /**
  * A peer that is silent for this long is considered gone. Both sides send a heartbeat every second.
  */

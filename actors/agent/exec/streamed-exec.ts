@@ -79,7 +79,7 @@ export class StreamedExec {
     };
     this.command = attempts.runner.execInTask(attempt, spec, {
       output: (stream, bytes) => outputs[stream].handlers.data(bytes),
-      drained: () => session.channels.get(INPUT_CHANNEL)?.sendAck(),
+      drained: () => session.channels.get(INPUT_CHANNEL)?.handlers.drained(),
       ended: (end) => {
         this.end = end;
         session.channels.delete(INPUT_CHANNEL);

@@ -49,6 +49,7 @@ export class WrapperExecProcess implements ExecProcess {
   private isPaused = false;
   private isKilled = false;
   private isResumable = false;
+  private isResumed = false;
   private hasEnded = false;
   private isDetached = false;
 
@@ -105,6 +106,7 @@ export class WrapperExecProcess implements ExecProcess {
     const resumed = spec.resumption && (await resumeWrapper(task.getRun(), spec.resumption));
     const socket = resumed ?? (await startWrapper(await task.buildRequest(), spec));
     this.isResumable = spec.resumption !== undefined;
+    this.isResumed = resumed !== undefined;
     this.socket = socket;
     socket.on('data', (bytes: Buffer) => this.onData(bytes));
     socket.on('close', () => this.reportEnd());
@@ -126,7 +128,13 @@ export class WrapperExecProcess implements ExecProcess {
   private sendInput(): void {
     const [next] = this.input;
     if (next === 'end') this.send('end');
-    else if (next !== undefined) this.send('input', Buffer.from(next).toString('hex'));
+    if (typeof next !== 'object') return;
+    // The wrapper may have been started by the previous release, which knows only this form.
+    if (this.isResumed) this.send('input', Buffer.from(next).toString('hex'));
+    else if (this.socket?.writable) {
+      this.send('bytes', String(next.length));
+      this.socket.write(next);
+    }
   }
 
   private send(...fields: string[]): void {
@@ -134,7 +142,7 @@ export class WrapperExecProcess implements ExecProcess {
   }
 
   private onData(bytes: Buffer): void {
-    this.buffered = Buffer.concat([this.buffered, bytes]);
+    this.buffered = this.buffered.length === 0 ? bytes : Buffer.concat([this.buffered, bytes]);
     while (this.buffered.length >= HEADER_BYTES) {
       const { buffered } = this;
       const end = HEADER_BYTES + buffered.readUInt32BE(1);

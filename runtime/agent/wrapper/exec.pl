@@ -1,8 +1,9 @@
 # Part of wrapper.pl: runs an exec command inside a running task. Unlike a task, it leaves nothing on disk, and is killed
 # with all its descendants as soon as the agent closes the socket or dies. ../processes/exec.ts is the client.
 #
-# After the request, the agent sends `input HEX` (the next only after `t`), `end`, `kill`, `size ROWS COLUMNS` and
-# `signal NAME`. Each reply is a letter, a 32-bit length, and that many bytes:
+# After the request, the agent sends input, `end`, `kill`, `size ROWS COLUMNS` and `signal NAME`. Input is `input HEX`,
+# or `bytes COUNT` and then these bytes; the next follows only after `t`. Each reply is a letter, a 32-bit length, and that
+# many bytes:
 #   o, e   output on stdout, on stderr
 #   t      the input was consumed
 #   x, f   the final reply: the exit status, or why the command could not be started
@@ -45,7 +46,10 @@ sub run_exec {
     queue_reply(length $reason ? (f => $reason) : (x => $status));
     send $agent, $replies, 0;
     # Let the agent close first: writing input to a closed socket would discard the replies that it has not read yet.
-    while (my ($kind) = read_message()) { $is_killed = 1 if $kind eq 'kill' }
+    while (my ($kind, $count) = read_message()) {
+      $is_killed = 1 if $kind eq 'kill';
+      read_bytes($count) if $kind eq 'bytes';
+    }
   } while await_agent();
   # The agent starts a resumable command if it finds no socket for its ID. So we leave the dead socket for a client that
   # may return, or its command would run twice. None returns after `kill` or the task's end.
@@ -144,8 +148,8 @@ sub handle_message {
   local $SIG{CHLD} = 'DEFAULT';    # a handler would interrupt the read
   my ($kind, @details) = read_message() or return await_agent();
   if ($kind eq 'kill') { $is_killed = 1 }
-  elsif ($kind eq 'input') {
-    $input = pack 'H*', $details[0];
+  elsif ($kind eq 'input' or $kind eq 'bytes') {
+    $input = ($kind eq 'input' ? pack('H*', $details[0]) : read_bytes($details[0])) // return await_agent();
     $repeated_input_bytes -= length substr $input, 0, $repeated_input_bytes, '';
     queue_reply(t => '') unless length $input;
   }

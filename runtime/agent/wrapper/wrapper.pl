@@ -77,9 +77,14 @@ remove_cgroups() and remove_parents();
 # another process.
 sub read_message {
   sysread($agent, my $length, 10) == 10 or return;
-  my $fields = '';
-  sysread $agent, $fields, $length - length $fields, length $fields or return while length $fields < $length;
-  return unpack '(Z*)*', $fields;
+  return unpack '(Z*)*', read_bytes($length) // return;
+}
+
+sub read_bytes {
+  my ($count) = @_;
+  my $bytes = '';
+  sysread $agent, $bytes, $count - length $bytes, length $bytes or return while length $bytes < $count;
+  return $bytes;
 }
 
 sub read_request {
