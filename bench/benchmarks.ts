@@ -91,7 +91,7 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: 'bytes',
     file: 'bytes/main.ts',
-    measures: 'long output and many small files, beside cat, cp and the previous release',
+    measures: 'long output and many small files, beside cat, cp, Nomad and Slurm',
   },
   {
     name: 'history',

@@ -1,110 +1,132 @@
 /**
- * `npm run bench -- bytes`: the cost of moving output and files, beside the previous release and the
- * floor of `cat` and `cp -a`. The cpu time is that of the client and the whole cluster. Needs GNU time.
+ * `npm run bench -- bytes`: the cost of moving output and files, beside Nomad, Slurm and the floor of
+ * `cat` and `cp -a`. Needs GNU time. `--two-hosts` needs root, and `--previous` adds that release.
  */
-import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { tryReadText } from '#runtime/basics/try-read.ts';
+import { Lab } from '#tests/hosts/lab/lab.ts';
 import { PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
 import { checkOut } from '../checkout.ts';
-import { cpuTimeWithChildrenMs } from '../load/cpu-time.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
 import { MeasuredCluster } from '../scale/measured-cluster.ts';
-import { runProgram } from '../tasks/contenders/run-command.ts';
-import { type Load, listLoads } from './loads.ts';
+import { measureInterference } from './interference.ts';
+import { type Load, listLoads, type Script } from './loads.ts';
+import {
+  type Cost,
+  type OnStop,
+  runScript,
+  type Site,
+  startNomad,
+  startSlurm,
+  startTwoHosts,
+  useRelease,
+} from './sites.ts';
 
-interface Cost {
-  readonly cpuSeconds: number;
-  readonly wallSeconds: number;
-  readonly clientMib: number;
+interface Contender {
+  readonly name: string;
+  readonly site: Site;
+  readonly script: Script;
 }
 
-type Run = (script: string) => Promise<Cost>;
+/** One reads ranges from the agent's port, and the other crosses NATS. */
+const INTERFERING_LOADS = /, (logs|exec)$/;
 
 const options = readOptions({
   rounds: { type: 'string', default: '3' },
   mib: { type: 'string', default: '400' },
   files: { type: 'string', default: '10000' },
   loads: { type: 'string', default: '' },
+  'two-hosts': { type: 'boolean', default: false },
+  previous: { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
 });
 const sizes = { mib: Number(options.mib), files: Number(options.files) };
 const rounds = Number(options.rounds);
 if (![rounds, sizes.mib / 8, sizes.files].every((count) => Number.isInteger(count) && count >= 1)) {
   console.error(
-    'usage: npm run bench -- bytes [--rounds N] [--mib MULTIPLE_OF_8] [--files N] [--loads REGEX] [--json]',
+    'usage: npm run bench -- bytes [--rounds N] [--mib MULTIPLE_OF_8] [--files N] [--loads REGEX] [--two-hosts] [--previous] [--json]',
   );
   process.exit(2);
 }
 
-const directory = mkdtempSync(join(tmpdir(), 'mesozoo-bench-'));
-const clusters: MeasuredCluster[] = [];
+const stops: (() => unknown)[] = [];
+const onStop: OnStop = (stop) => stops.unshift(stop);
+const { inputs, loads: allLoads } = listLoads(sizes);
+const loads = allLoads.filter(({ name }) => new RegExp(options.loads).test(name));
 try {
-  const releases = [await startRelease('ours'), await startRelease('theirs', PREVIOUS_RELEASE)];
-  const { inputs, loads } = listLoads(sizes);
-  await runScript(inputs);
-  // The first run of a command in a clone builds its bundle.
-  for (const run of releases) await run('mesozoo submit -- true; mesozoo logs 1; mesozoo wait 1');
-  const figures: Figure[] = [];
-  for (const load of loads.filter(({ name }) => new RegExp(options.loads).test(name)))
-    figures.push(...(await measureLoad(releases, load)));
-  printFigures(figures, options.json);
+  printFigures(await (options['two-hosts'] ? measureTwoHosts() : measureOneHost()), options.json);
 } finally {
-  for (const cluster of clusters) await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
+  for (const stop of stops) await stop();
 }
 process.exit(0);
 
-function runScript(script: string, env: Record<string, string> = {}) {
-  return runProgram(['bash', '-euo', 'pipefail', '-c', `cd "$0"; ${script}`, directory], env);
+async function measureOneHost(): Promise<Figure[]> {
+  const directory = mkdtempSync(join(tmpdir(), 'mesozoo-bench-'));
+  stops.push(() => rmSync(directory, { recursive: true, force: true }));
+  // Nomad's tasks run as nobody.
+  chmodSync(directory, 0o755);
+  await runScript(directory, inputs);
+  const { cluster, site } = await startRelease(directory, 'ours');
+  const previous = options.previous && (await startRelease(directory, 'theirs', PREVIOUS_RELEASE));
+  const figures: Figure[] = [];
+  for (const load of loads) {
+    const contenders: Contender[] = [{ name: 'mesozoo', site, script: load }];
+    if (previous) contenders.push({ name: PREVIOUS_RELEASE, site: previous.site, script: load });
+    for (const [name, script] of Object.entries(load.peers ?? {})) {
+      const start = name === 'Nomad' ? startNomad : startSlurm;
+      contenders.push({ name, site: await start(directory, onStop), script });
+    }
+    figures.push(...(await measureLoad(directory, load, contenders)));
+    if (INTERFERING_LOADS.test(load.name))
+      figures.push(...(await measureInterference(cluster, site, load, rounds)));
+  }
+  return figures;
 }
 
-/** In the scripts of the result, `mesozoo` is the release's command. */
-async function startRelease(name: string, revision?: string): Promise<Run> {
+async function measureTwoHosts(): Promise<Figure[]> {
+  const lab = await Lab.open();
+  onStop(() => lab.close());
+  await runScript(lab.outside, inputs);
+  const site = await startTwoHosts(lab);
+  const figures: Figure[] = [];
+  for (const load of loads)
+    figures.push(...(await measureLoad(lab.outside, load, [{ name: '', site, script: load }])));
+  return figures;
+}
+
+async function startRelease(directory: string, name: string, revision?: string) {
   const installation = (await checkOut(join(directory, name), revision)).directory;
   const cluster = await MeasuredCluster.start(installation);
-  clusters.push(cluster);
-  const env = { XDG_CONFIG_HOME: cluster.release.directory, MESOZOO_NATS: cluster.release.natsUrl };
-  const peaks = join(directory, 'peaks');
-  const define = `mesozoo() { /usr/bin/time -qaf %M -o ${peaks} ${installation}/cli/mesozoo "$@"; }`;
-  const readCpuMs = () => cpuTimeWithChildrenMs(cluster.listPids(/./).flatMap(withDescendants));
-  return async (script) => {
-    writeFileSync(peaks, '');
-    const beforeMs = readCpuMs();
-    const { cpuMs, wallMs } = await runScript(`${define}; ${script}`, env);
-    return {
-      cpuSeconds: (cpuMs + readCpuMs() - beforeMs) / 1000,
-      wallSeconds: wallMs / 1000,
-      clientMib: Math.max(...readFileSync(peaks, 'utf8').split('\n').map(Number)) / 1024,
-    };
-  };
+  onStop(cluster.stop);
+  const site = useRelease(directory, installation, cluster);
+  // The first run of a command in a clone builds its bundle.
+  await site('mesozoo submit -- true; mesozoo logs 1; mesozoo wait 1');
+  return { cluster, site };
 }
 
-function withDescendants(pid: number): number[] {
-  const children = globSync(`/proc/${pid}/task/*/children`).flatMap(
-    (path) => tryReadText(path)?.match(/\d+/g) ?? [],
-  );
-  return [pid, ...children.map(Number).flatMap(withDescendants)];
-}
-
-async function measureLoad(releases: readonly Run[], load: Load): Promise<Figure[]> {
+/** The first contender is ours. */
+async function measureLoad(
+  directory: string,
+  load: Load,
+  contenders: readonly Contender[],
+): Promise<Figure[]> {
   console.error(`${load.name} …`);
-  const costs = releases.map((): Cost[] => []);
+  const costs = contenders.map((): Cost[] => []);
   const floorSeconds: number[] = [];
   for (let round = 0; round < rounds; round++) {
-    for (const [at, run] of releases.entries()) {
-      await run(`rm -rf copy; ${load.prepare ?? ''}`);
-      costs[at]!.push(await run(load.script));
+    for (const [at, { site, script }] of contenders.entries()) {
+      await site(`rm -rf copy; ${script.prepare ?? ''}`);
+      costs[at]!.push(await site(script.script));
     }
-    await runScript('rm -rf copy');
-    floorSeconds.push((await runScript(load.floor)).cpuMs / 1000);
+    await runScript(directory, 'rm -rf copy');
+    floorSeconds.push((await runScript(directory, load.floor)).cpuMs / 1000);
   }
   const build = (name: string, field: keyof Cost, unit: string, floor = {}): Figure => {
-    const [values, theirs] = costs.map((all) => all.map((cost) => cost[field]));
-    const peers = { [PREVIOUS_RELEASE]: theirs!, ...floor };
-    return { what: `${load.name}: ${name}`, unit, values: values!, peers };
+    const [values, ...theirs] = costs.map((all) => all.map((cost) => cost[field]));
+    const peers = Object.fromEntries(theirs.map((all, at) => [contenders[at + 1]!.name, all]));
+    return { what: `${load.name}: ${name}`, unit, values: values!, peers: { ...peers, ...floor } };
   };
   return [
     build('cpu', 'cpuSeconds', 's', { floor: floorSeconds }),
