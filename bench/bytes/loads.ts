@@ -41,7 +41,7 @@ export function listLoads({ mib, files }: { mib: number; files: number }): {
     until mesozoo logs $(<task) > port && [ -s port ]; do sleep 0.2; done`;
   const onServer = (name: string, script: string): Load => ({
     ...output(name, script, startServer),
-    script: `{ ${script}; } | wc -c; mesozoo kill $(<task)`,
+    script: `${script} | wc -c; mesozoo kill $(<task); wait`,
   });
   const output = (name: string, command: string, prepare?: string): Load => ({
     name: `${mib} MiB, ${name}`,
@@ -74,8 +74,9 @@ export function listLoads({ mib, files }: { mib: number; files: number }): {
     onServer('input of exec', "mesozoo exec -i $(<task) -- sh -c 'cat >/dev/null' < text"),
     onServer(
       'forward',
-      `coproc mesozoo forward --json $(<task) 0:$(<port) | grep -oP --line-buffered '"local":\\K\\d+'
-      read -r port <&$COPROC; cat </dev/tcp/127.0.0.1/$port`,
+      `: > local; { mesozoo forward --json $(<task) 0:$(<port) || true; } >> local &
+      until port=$(grep -oP '"local":\\K\\d+' local); do sleep 0.05; done
+      cat </dev/tcp/127.0.0.1/$port`,
     ),
     tree('cp', 'mesozoo cp $(<task):tree copy', finish('-- true')),
     tree('storing artifacts', 'mesozoo submit --artifact "tree/*" -- true'),

@@ -108,7 +108,10 @@ test(
     await start('cp', 'maker:tree', 'copy').read();
     const receive = 'cp -a "$MESOZOO_INPUTS/maker/tree" received';
     await start('submit', '--depends-on', 'maker', ...SMALL, '--', receive).read();
-    for (const copy of ['copy', 'received'])
+    await start('submit', '-n', 'globber', ...SMALL, '--artifact', 'tree/*', '--', 'true').read();
+    const receiveMatches = 'cp -a "$MESOZOO_INPUTS/globber/tree" matched';
+    await start('submit', '--depends-on', 'globber', ...SMALL, '--', receiveMatches).read();
+    for (const copy of ['copy', 'received', 'matched'])
       expect(shell(`diff -r tree ${copy}; stat -c %a ${copy}/one`)).toBe('750\n');
   },
   TIMEOUT_MS,

@@ -8,7 +8,7 @@ import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent } from '#protocol/tasks/task-views.ts';
 import { formatTaskLabel, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { type Context, waitForInterrupt } from '../../core/context.ts';
+import { type Context, waitForInterrupt, waitForReader } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { isOperator } from '../../core/permissions.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
@@ -89,6 +89,7 @@ async function printEnds(context: Context, after: string): Promise<number> {
     for await (const end of followEnds(after, (page) => readEnds(connection, page, options))) {
       if (context.json) context.printJson(end, 'line');
       else context.print(`${end.position}  ${formatEvent(end, context.coloured)}\n`);
+      await waitForReader(context);
     }
   };
   const interrupt = waitForInterrupt(context);

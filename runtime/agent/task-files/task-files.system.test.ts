@@ -97,7 +97,9 @@ it("serves nothing that the account cannot read, or that is outside the task's d
   await expect(keep(['closed'])).rejects.toThrow('permission denied');
   for (const path of ['link', '../outside', join(root, 'outside')])
     await expect(read(path)).rejects.toThrow('is outside');
-  await expect(keep(['link'])).rejects.toThrow('is outside');
+  symlinkSync('..', join(work, 'above'));
+  for (const pattern of ['link', 'lin*', 'above/outsid*'])
+    await expect(keep([pattern])).rejects.toThrow('is outside');
 });
 
 it('serves a volume at its path in the task, but no volume that the grant does not name', async () => {

@@ -11,7 +11,7 @@ const readScript = (name: string) => readFileSync(findScript(name), 'utf8');
 
 it('the wrapper reads each value under the name that the agent gave it', () => {
   const source = readScript('wrapper.pl');
-  const parts = [/^my @FIELDS = .*$/m, /^sub read_(file|message|request) \{$.*?^\}$/gms];
+  const parts = [/^my @FIELDS = .*$/m, /^sub read_(file|bytes|message|request) \{$.*?^\}$/gms];
   const program = `
     our ($HERE, $agent) = (shift, \\*STDIN);
     ${parts.flatMap((part) => source.match(part)).join('\n')}
