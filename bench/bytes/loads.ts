@@ -10,6 +10,8 @@ export interface Load extends Script {
   readonly name: string;
   /** Does the same without a cluster. */
   readonly floor: string;
+  /** The script prints how many bytes have arrived, and fails its round with fewer. */
+  readonly bytes?: number;
   readonly peers?: { readonly Nomad?: Script; readonly Slurm?: Script };
 }
 
@@ -41,7 +43,7 @@ export function listLoads({ mib, files }: { mib: number; files: number }): {
     until mesozoo logs $(<task) > port && [ -s port ]; do sleep 0.2; done`;
   const onServer = (name: string, script: string): Load => ({
     ...output(name, script, startServer),
-    script: `${script} | wc -c; mesozoo kill $(<task); wait`,
+    script: `${script}; mesozoo kill $(<task); wait`,
   });
   const output = (name: string, command: string, prepare?: string): Load => ({
     name: `${mib} MiB, ${name}`,
@@ -49,6 +51,7 @@ export function listLoads({ mib, files }: { mib: number; files: number }): {
     // The previous release drops a part of long output, and may then exit with an error.
     script: `{ ${command} || true; } | wc -c`,
     floor: 'cat text | wc -c',
+    bytes: mib * 1024 ** 2,
   });
   const tree = (name: string, script: string, prepare?: string): Load => ({
     name: `${files} files, ${name}`,
@@ -70,13 +73,13 @@ export function listLoads({ mib, files }: { mib: number; files: number }): {
       peers: { Slurm: { script: 'srun cat text | wc -c' } },
     },
     output('cp', 'mesozoo cp $(<task):text -', finish('-- true')),
-    onServer('exec', 'mesozoo exec $(<task) -- cat text'),
-    onServer('input of exec', "mesozoo exec -i $(<task) -- sh -c 'cat >/dev/null' < text"),
+    onServer('exec', 'mesozoo exec $(<task) -- cat text | wc -c'),
+    onServer('input of exec', 'mesozoo exec -i $(<task) -- wc -c < text'),
     onServer(
       'forward',
       `: > local; { mesozoo forward --json $(<task) 0:$(<port) || true; } >> local &
       until port=$(grep -oP '"local":\\K\\d+' local); do sleep 0.05; done
-      cat </dev/tcp/127.0.0.1/$port`,
+      cat </dev/tcp/127.0.0.1/$port | wc -c`,
     ),
     tree('cp', 'mesozoo cp $(<task):tree copy', finish('-- true')),
     tree('storing artifacts', 'mesozoo submit --artifact "tree/*" -- true'),

@@ -92,7 +92,9 @@ async function measureTwoHosts(): Promise<Figure[]> {
   const site = await startTwoHosts(lab);
   const figures: Figure[] = [];
   for (const load of loads)
-    figures.push(...(await measureLoad(lab.outside, load, [{ name: '', site, script: load }])));
+    figures.push(
+      ...(await measureLoad(lab.outside, load, [{ name: 'mesozoo', site, script: load }])),
+    );
   return figures;
 }
 
@@ -116,9 +118,13 @@ async function measureLoad(
   const costs = contenders.map((): Cost[] => []);
   const floorSeconds: number[] = [];
   for (let round = 0; round < rounds; round++) {
-    for (const [at, { site, script }] of contenders.entries()) {
+    for (const [at, { name, site, script }] of contenders.entries()) {
       await site(`rm -rf copy; ${script.prepare ?? ''}`);
-      costs[at]!.push(await site(script.script));
+      const { stdout, ...cost } = await site(script.script);
+      const bytes = Number.parseInt(stdout, 10);
+      if (load.bytes && name !== PREVIOUS_RELEASE && !(bytes >= load.bytes))
+        throw new Error(`${load.name}: ${name} has delivered only ${bytes} bytes`);
+      costs[at]!.push(cost);
     }
     await runScript(directory, 'rm -rf copy');
     floorSeconds.push((await runScript(directory, load.floor)).cpuMs / 1000);

@@ -18,7 +18,7 @@ export interface Cost {
 }
 
 /** Runs a script in the working directory, with the system's command as a function. */
-export type Site = (script: string) => Promise<Cost>;
+export type Site = (script: string) => Promise<Cost & { readonly stdout: string }>;
 export type OnStop = (stop: () => Promise<unknown>) => void;
 
 export function runScript(
@@ -88,8 +88,9 @@ function createSite(
   return async (script) => {
     writeFileSync(peaks, '');
     const beforeMs = readCpuMs();
-    const { cpuMs, wallMs } = await run(`${define}; ${script}`);
+    const { cpuMs, wallMs, stdout } = await run(`${define}; ${script}`);
     return {
+      stdout,
       cpuSeconds: (cpuMs + readCpuMs() - beforeMs) / 1000,
       wallSeconds: wallMs / 1000,
       clientMib: Math.max(...readFileSync(peaks, 'utf8').split('\n').map(Number)) / 1024,
