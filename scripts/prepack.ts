@@ -1,6 +1,9 @@
 /**
  * Runs before `npm pack` and builds the bundles and the client's types in dist/. An installed package needs them: it has
  * no bundler, and Node strips no types inside node_modules.
+ *
+ * For a git URL, npm runs only the script `prepare`, in a temporary clone. That script does nothing
+ * in any other clone, where it would slow down each `npm install`.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,6 +11,14 @@ import { fileURLToPath } from 'node:url';
 import { COMMIT_FILE, readCommit } from '../runtime/process/commit.ts';
 import { bundleAll } from './bundle.ts';
 import { COMPILER, writeDeclarations } from './library/declarations.ts';
+
+const { npm_config_global: isGlobal, npm_config_install_links: copiesLinks } = process.env;
+if (process.argv.includes('--from-git') && isGlobal === 'true' && copiesLinks !== 'true') {
+  console.error(
+    'npm would install a link to a temporary clone of mesozoo, and then delete that clone: add --install-links',
+  );
+  process.exit(1);
+}
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = join(root, 'dist');

@@ -76,12 +76,21 @@ function findBundle(program, command) {
   const name = toDirectoryName(program);
   // A package has no lock file. dist/ is no test for a package: a clone has it during `npm pack`.
   if (!existsSync(join(root, 'package-lock.json')))
-    return readEntry(join(shipped, name), () => true);
+    return readEntry(join(shipped, name), () => true) ?? requireRunnableSources();
   const findCached = () => readEntry(join(cache, name), isUnchanged);
   const own = command
     ? readEntry(join(cache, name), isUnchanged, `manifest.${command}.json`)
     : undefined;
   return own ?? findCached() ?? (buildBundle(program) ? findCached() : undefined);
+}
+
+/** Node strips no types inside node_modules. */
+function requireRunnableSources() {
+  if (!root.includes('/node_modules/')) return;
+  console.error(
+    `mesozoo: ${root} was not built, because npm ran no scripts when it installed from git: install it again with --ignore-scripts=false, or install the file that "npm pack" builds in a clone`,
+  );
+  process.exit(1);
 }
 
 function readEntry(directory, isCurrent, manifest = 'manifest.json') {

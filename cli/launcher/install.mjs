@@ -121,7 +121,7 @@ async function downloadNode(target) {
   process.once('exit', removeWork);
   await runNpm(
     `Fetching Node ${NODE_MAJOR}, once (npm install ${name})`,
-    ['install', `${name}@${NODE_MAJOR}`, '--prefix', work, '--global=false', '--ignore-scripts'],
+    ['install', `${name}@${NODE_MAJOR}`, '--prefix', work, '--ignore-scripts'],
     work,
   );
   try {
@@ -156,7 +156,8 @@ function readMajorVersion(node) {
 }
 
 function runNpmInClone(...args) {
-  return runNpm(`Installing the dependencies (npm ${args.join(' ')})`, args, root);
+  const title = `Installing the dependencies (npm ${args.join(' ')})`;
+  return runNpm(title, [...args, '--prefix', root], root);
 }
 
 /** Shows `title` with the elapsed time. Shows npm's own output only if npm fails. */
@@ -169,8 +170,9 @@ async function runNpm(title, args, cwd) {
   else process.stderr.write(`${title} …\n`);
   const timer = isTTY ? setInterval(showProgress, 1000) : undefined;
   const cache = lacksNpmCache() ? mkdtempSync(join(tmpdir(), 'mesozoo-npm-')) : undefined;
-  // --dry-run=false: this may run as a script of "npm pack --dry-run", whose options npm inherits.
-  const child = spawn('npm', [...args, '--dry-run=false', '--no-audit', '--no-fund'], {
+  // This may run as a script of "npm pack --dry-run" or "npm install -g", whose options npm inherits.
+  const options = ['--dry-run=false', '--global=false', '--no-audit', '--no-fund'];
+  const child = spawn('npm', [...args, ...options], {
     cwd,
     env: { ...process.env, ...(cache && { npm_config_cache: cache }) },
     stdio: ['ignore', 'pipe', 'pipe'],

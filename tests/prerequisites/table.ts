@@ -84,6 +84,7 @@ const table = {
       'tests/executors/',
       'tests/limits/',
       'tests/trust/',
+      'tests/operations/installation.',
       'tests/operations/unusual-hosts.',
       'tests/operations/releases/',
       'tests/guest/',
