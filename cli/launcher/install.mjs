@@ -5,9 +5,13 @@
  * A clone installs from package-lock.json: only what running needs, until tests need more. An
  * installed package ships its dependencies and lacks only Node.
  */
-import { spawn, spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import {
+import { createRequire } from 'node:module';
+
+// Importing a built-in module also loads all of its lazy parts, which costs a command a sixth of its time.
+const require = createRequire(import.meta.url);
+const { spawn, spawnSync } = require('node:child_process');
+const { createHash } = require('node:crypto');
+const {
   accessSync,
   constants,
   existsSync,
@@ -17,12 +21,12 @@ import {
   renameSync,
   rmSync,
   writeFileSync,
-} from 'node:fs';
-import { createServer } from 'node:net';
-import { homedir, tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
+} = require('node:fs');
+const { createServer } = require('node:net');
+const { homedir, tmpdir } = require('node:os');
+const { dirname, join, resolve } = require('node:path');
+const { setTimeout: sleep } = require('node:timers/promises');
+const { fileURLToPath } = require('node:url');
 
 export const root = resolve(fileURLToPath(import.meta.url), '../../..');
 const NODE_MAJOR = 24;

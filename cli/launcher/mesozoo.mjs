@@ -3,10 +3,14 @@
  * Entry point for any Node from 20 on: installs the dependencies, then runs run-cli.cjs on Node 24.
  * `mesozoo run FILE ARGUMENTS` runs another TypeScript file in the same way.
  */
-import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { join, relative, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { createRequire } from 'node:module';
+
+// install.mjs says why these are not imported.
+const require = createRequire(import.meta.url);
+const { spawn } = require('node:child_process');
+const { existsSync } = require('node:fs');
+const { join, relative, resolve } = require('node:path');
+const { pathToFileURL } = require('node:url');
 
 const major = Number.parseInt(process.versions.node, 10);
 if (major < 20) {
@@ -27,7 +31,7 @@ const command = join(root, 'cli/launcher/run-cli.cjs');
 
 if (argv[0] === 'run') runFile(argv[1], argv.slice(2));
 else if (!runsOnRequiredNode()) runNode(['--', command, ...argv]);
-else await import(pathToFileURL(command).href);
+else require(command);
 
 function runFile(file, args) {
   // Without the hooks, only the files of a clone can import `mesozoo/…`.
