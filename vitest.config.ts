@@ -34,12 +34,14 @@ export default defineConfig({
     // Commands print local times, so tests fix the time zone. Test clients connect without
     // credentials, except in the tests of guides and logins. Many clusters run side by side, and with
     // a raised priority they would starve the tests. A downloaded nats-server would replace the one of
-    // all later tests, so the mirror has a port that `fetch` refuses.
+    // all later tests, so the mirror has a port that `fetch` refuses. Python's packages are installed
+    // without bytecode, and a host that forbids writing it would compile them at every start.
     env: {
       TZ: 'UTC',
       MESOZOO_ANONYMOUS: 'on',
       MESOZOO_CPU_PRIORITY: '0',
       MESOZOO_NATS_RELEASES: 'http://127.0.0.1:1',
+      PYTHONDONTWRITEBYTECODE: '',
     },
     setupFiles: ['tests/support/property-seed.ts'],
     // These timeouts catch hangs. They are generous, so that a slow host does not fail a test.

@@ -60,7 +60,10 @@ export async function ensureNotebookPackages(): Promise<{ bin: string; wheels: s
 export async function ensureStackPackages(): Promise<string> {
   const requirements = resolve(import.meta.dirname, '../../examples/stack/requirements.txt');
   const bin = await ensureVirtualenv('stack', requirements, '/usr/bin/python3');
-  return globSync(join(bin, '../lib/python3*/site-packages'))[0]!;
+  const packages = globSync(join(bin, '../lib/python3*/site-packages'))[0]!;
+  // The services' account cannot write bytecode, and compiling takes two thirds of each start.
+  await run(join(bin, 'python'), ['-m', 'compileall', '-q', packages]);
+  return packages;
 }
 
 /** pymesos needs http-parser, which does not compile with Python later than 3.10. */

@@ -22,7 +22,8 @@ export async function copyPrograms(directory: string) {
 
   const PROGRAMS = `${directory}:${postgres.replace(UNPACKED_ROOT, directory)}:/usr/bin:/bin`;
   const PACKAGES = join(directory, 'packages');
-  cpSync(await ensureStackPackages(), PACKAGES, { recursive: true });
+  // Bytecode is valid only for a source file with the same time.
+  cpSync(await ensureStackPackages(), PACKAGES, { recursive: true, preserveTimestamps: true });
   return { PROGRAMS, PACKAGES };
 }
 
