@@ -81,15 +81,19 @@ describe('a mutant appears under random faults', () => {
     expect(firstSeedThatFails(observers, 1, scaleRuns(250))).toBeUndefined();
   });
 
-  test.each<[mutant: string, observers: number]>([
-    ['majority-counted-wrong', 0],
-    ['ballots-not-compared', 0],
-    ['commit-index-under-another-ballot', 0],
-    ['promise-leaves-out-accepted-slot', 0],
-    ['wiped-disk-votes', 1],
-    ['observer-votes', 1],
-  ])('%s', async (mutant, observers) => {
-    const seed = await callWithMutant(mutant, module, firstSeedThatFails, observers, 1, SEEDS_MAX);
+  // The search begins at the seed that last found the mutant. A change that shifts the seeds only
+  // makes it longer.
+  test.each<[mutant: string, observers: number, knownSeed: number]>([
+    ['majority-counted-wrong', 0, 2],
+    ['ballots-not-compared', 0, 8],
+    ['commit-index-under-another-ballot', 0, 69],
+    ['promise-leaves-out-accepted-slot', 0, 44],
+    ['wiped-disk-votes', 1, 614],
+    ['observer-votes', 1, 46],
+  ])('%s', async (mutant, observers, knownSeed) => {
+    const search = (from: number, to: number) =>
+      callWithMutant(mutant, module, firstSeedThatFails, observers, from, to);
+    const seed = (await search(knownSeed, SEEDS_MAX)) ?? (await search(1, knownSeed));
     console.log(`${mutant}: found with seed ${seed}`);
     expect(seed).toBeDefined();
     expect(firstSeedThatFails(observers, seed!, seed!)).toBeUndefined();
