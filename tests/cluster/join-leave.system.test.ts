@@ -30,6 +30,8 @@ import { reservePortOffset } from '../support/nats-server.ts';
 
 const entry = join(import.meta.dirname, '../../cli/launcher/mesozoo.mjs');
 const TIMEOUT_MS = 120_000;
+/** Each attempt starts a command. */
+const SLOWLY = { timeout: 60_000, interval: 500 };
 const SMALL = ['--cpus', '0.1', '--mem', '64'];
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-hosts-'));
 const offsets = new Map<string, number>();
@@ -120,7 +122,7 @@ afterAll(async () => {
 });
 
 test("no port is open before the first invite, and join tokens expire by the cluster's clock", async () => {
-  await expect.poll(listHosts).toMatchObject([{ condition: 'up', coords: [1, 2, 3] }]);
+  await expect.poll(listHosts, SLOWLY).toMatchObject([{ condition: 'up', coords: [1, 2, 3] }]);
   expect(await acceptsConnections(getPorts('first').join)).toBe(false);
   const token = await invite('--address', '127.0.0.1');
   await invite();
@@ -267,17 +269,17 @@ test(
     expect(warning.test(await operator('host', 'invite', '--json'))).toBe(isOld);
     expect(warning.test((await mesozoo('doctor', '--data', getData('d').path)).out)).toBe(isOld);
     const coords = async () => (await listHosts()).map((host) => host.coords);
-    await expect.poll(coords).toEqual([[1], [], [4], [5]]);
+    await expect.poll(coords, SLOWLY).toEqual([[1], [], [4], [5]]);
     await expect.poll(() => readEnrollment(getData(agentHost))?.servers.length).toBe(3);
     expect((await psByContext()).all).toContain('not trusted with its accounts');
     // Pause instead of killing, so that no connection is closed, as in a power loss.
     signalAll('first', 'SIGSTOP');
     operatorHost = 'd';
     const isAway = async () => (await listHosts())[0]?.state === 'away';
-    await expect.poll(isAway, { timeout: 60_000 }).toBe(true);
+    await expect.poll(isAway, SLOWLY).toBe(true);
     expect(await operator('submit', ...SMALL, '--on', agentHost, '--', 'echo on')).toBe('on');
     await operator('leave', '--no-rotate', readEnrollment(getData('first'))!.name);
-    await expect.poll(coords).toEqual([[], [4], [5]]);
+    await expect.poll(coords, SLOWLY).toEqual([[], [4], [5]]);
     // The host resumes, is rejected by its peers, learns that it was removed, and stops.
     signalAll('first', 'SIGCONT');
     await expect
@@ -297,9 +299,9 @@ test(
     const taskId = await startBlockingTask(agentHost, 'last');
     const connections = await Promise.all(['d', 'e'].map(connectWithHostKey));
     const left = mesozoo('leave', ...data);
-    await expect.poll(() => operator('agent', 'ls')).toContain('draining');
+    await expect.poll(() => operator('agent', 'ls'), SLOWLY).toContain('draining');
     await expect
-      .poll(async () => (await listHosts())[0])
+      .poll(async () => (await listHosts())[0], SLOWLY)
       .toMatchObject({ state: 'leaving', tasks: 1 });
     await endTask(taskId, 'last');
     expect(await left).toMatchObject({ code: 0 });
@@ -319,7 +321,7 @@ test(
     const data = ['--data', getData('absent').path];
     await mesozoo('down', ...data);
     await expect
-      .poll(() => tryOperator('status'), { timeout: 60_000 })
+      .poll(() => tryOperator('status'), SLOWLY)
       .toMatchObject({ code: 4, all: expect.stringContaining('"mesozoo leave absent --now"') });
     const taskId = await operator(
       'submit',

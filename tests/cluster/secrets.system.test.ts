@@ -100,13 +100,13 @@ it('a secret reaches tasks, jobs, schedules and services, before and after a fai
   await mesozoo('wait', 'first');
   expect(await mesozoo('logs', 'first')).toContain(VALUE_HASH);
   await mesozoo('service', 'scale', '--json', 'web', '1');
-  while (!(await mesozoo('service', 'logs', 'web')).includes(VALUE_HASH)) await pause(100);
+  while (!(await mesozoo('service', 'logs', 'web')).includes(VALUE_HASH)) await pause(500);
 }, 180_000);
 
 it('a secret appears in no file, znode, listing, event or process argument', async () => {
   const longTaskArgs = ['-d', '-n', 'long', '--secret', 'TOKEN', '--health-cmd', 'true'];
   await mesozoo('submit', ...longTaskArgs, '--', `${PRINT_HASH}; sleep 600`);
-  while (!(await mesozoo('logs', 'long').catch(() => '')).includes(VALUE_HASH)) await pause(100);
+  while (!(await mesozoo('logs', 'long').catch(() => '')).includes(VALUE_HASH)) await pause(500);
   for (const line of [
     'ps -a --json',
     'explain long',

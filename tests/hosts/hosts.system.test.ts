@@ -20,9 +20,10 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, test, vi } from 'vitest';
 import type { AssessedStatus } from '#cli/core/cluster-status.ts';
 import type { HostReplies } from '#protocol/cluster/host-api.ts';
-import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
 import { isLong } from '../long-form.ts';
+import { packCheckout } from '../operations/upgrade/release.ts';
 import { installGlobalPackage } from '../support/npm.ts';
+import { installOnce } from './lab/packages.ts';
 import { ensureLatestNats } from './latest-nats.ts';
 import { findLibfaketime, natsPrograms } from './nats-programs.ts';
 import { type Host, Network } from './network.ts';
@@ -53,19 +54,19 @@ const skewClock = (offset: string) => ({
 
 /**
  * The long form uses the system's Node, so the first command must fetch a newer one if that is too
- * old.
+ * old. The short form copies what the same npm command has installed for the labs.
  */
 async function installWithNpm(host: Host, directory: string): Promise<void> {
-  const archives = getArchivesDirectory(directory);
   const file = join(directory, 'mesozoo.tgz');
-  copyFileSync(join(archives, (await buildArchives(archives)).package.digest), file);
+  copyFileSync(await packCheckout(), file);
   const PATH = process.env
     .PATH!.split(':')
     .filter((each) => !isLong || !each.includes('node_modules'))
     .join(':');
   const run = (program: string, ...args: string[]) =>
     promisify(execFile)(program, args, { cwd: directory, env: { ...process.env, PATH } });
-  await installGlobalPackage(host.path('/usr/local'), file, { ...process.env, PATH });
+  if (isLong) await installGlobalPackage(host.path('/usr/local'), file, { ...process.env, PATH });
+  else await run('cp', '-a', `${await installOnce(file)}/.`, host.path('/usr/local'));
   await run(host.path('/usr/local/bin/mesozoo'), '--version');
   const { stdout } = await run('node', '-p', 'process.execPath');
   symlinkSync(stdout.trim(), host.path('/usr/local/bin/node'));

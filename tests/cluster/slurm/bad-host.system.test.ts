@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { createSlurmShell } from './shell.ts';
 
 const shell = createSlurmShell({ cpusPerNode: 2, hostnames: ['n1', 'n2', 'n3'] });
-const SETUP = `mesozoo() { '${process.execPath}' '${join(import.meta.dirname, '../../../cli/main.ts')}' "$@"; }
+const SETUP = `mesozoo() { '${join(import.meta.dirname, '../../../cli/mesozoo')}' "$@"; }
 `;
 
 it('a node that cannot open output files costs no job, even with --no-requeue', async () => {

@@ -81,7 +81,7 @@ it("users take turns, cannot outrank each other, and yield to a role's guarantee
   const next = await runAs(
     'oli',
     `scontrol release ${job}; scancel 1_1
-    until id=$(squeue -h -tR -o %i | grep -vx 1_1); do sleep 0.1; done; echo $id`,
+    until id=$(squeue -h -tR -o %i | grep -vx 1_1); do sleep 0.5; done; echo $id`,
   );
   expect(next).toBe(job);
 

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { createSlurmShell } from './shell.ts';
 
 const shell = createSlurmShell({ cpusPerNode: 8 });
-const SETUP = `mesozoo() { '${process.execPath}' '${join(import.meta.dirname, '../../../cli/main.ts')}' "$@"; }
+const SETUP = `mesozoo() { '${join(import.meta.dirname, '../../../cli/mesozoo')}' "$@"; }
 has() { [ "$(grep -c "$2" log)" -ge "$1" ]; }
 cat >train.pl <<'END'
 sub note { open my $log, '>>', 'log'; print $log "@_\\n" }

@@ -21,7 +21,7 @@ test('the commands print what the guide shows, also after a rotation of the pass
     expect(await plane.run(command), command).toMatch(pattern);
   await run('mesozoo rotate');
   const create = () => plane.run('kubectl create configmap later -o name');
-  await expect.poll(create, { timeout: 120_000 }).toBe('configmap/later\n');
+  await expect.poll(create, { timeout: 120_000, interval: 500 }).toBe('configmap/later\n');
 });
 
 if (isLong)
