@@ -8,6 +8,7 @@ import { ensurePythonTools, ensureSubmitit } from '../cluster/slurm/python-tools
 import { installOnce } from '../hosts/lab/packages.ts';
 import { ensureLatestNats } from '../hosts/latest-nats.ts';
 import { ensureMesosGo, ensureNpmClients, ensurePymesos } from '../mesos/clients/install.ts';
+import { buildEarlierRelease, PREVIOUS_RELEASE } from '../operations/releases/build.ts';
 import { packCheckout } from '../operations/upgrade/release.ts';
 import { findBrowser } from '../support/browser.ts';
 import { ensureCondaProgram, explainMissingProgram } from '../support/conda.ts';
@@ -478,6 +479,12 @@ const table = {
       'tests/operations/',
     ],
     download: ["mesozoo's own npm package", () => buildArchives(getArchivesDirectory(''))],
+  },
+  /** Beside running clusters, `npm pack` gets so little cpu time that it can reach its timeout. */
+  'previous release': {
+    suites: ['tests/operations/upgrade/by-hand.', 'tests/operations/upgrade/drill.'],
+    packages: { git: 'git' },
+    download: ["mesozoo's previous release", () => buildEarlierRelease(PREVIOUS_RELEASE)],
   },
   /** Only where user-mode-linux does not run. */
   QEMU: { suites: [], packages: { 'qemu-system-x86': 'qemu-system-x86_64' } },
