@@ -19,7 +19,13 @@ import { which } from '../core/programs.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { KEEP_TASKS_SIGNAL } from '../core/stop-policy.ts';
 import { Systemd } from './systemd.ts';
-import { getInstallTarget, parseArguments, renderEnvironment, renderUnit } from './unit.ts';
+import {
+  getInstallTarget,
+  listSavedSettings,
+  parseArguments,
+  renderEnvironment,
+  renderUnit,
+} from './unit.ts';
 
 const program = fileURLToPath(new URL('../../cli/mesozoo', import.meta.url));
 const ENVIRONMENT_FILE = 'at-boot.env';
@@ -53,8 +59,8 @@ export async function startAtBoot(
   const environment = renderEnvironment(process.env, savedEnvironment);
   const unit = writeUnit(systemd, data, environment, start.coords);
   reporter.success('at boot', join(systemd.directory, unit));
-  const variables = environment.match(/^MESOZOO_\w+/gm);
-  if (variables !== null)
+  const variables = listSavedSettings(environment);
+  if (variables.length > 0)
     reporter.success(
       'saved',
       `${variables.join(', ')} for the unit, in ${data.resolve(ENVIRONMENT_FILE)}`,

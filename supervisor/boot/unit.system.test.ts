@@ -74,3 +74,12 @@ test("a new environment file keeps mesozoo's earlier variables, unless they are 
       'MESOZOO_HISTORY_DAYS=3650\n',
   );
 });
+
+test.each(['1,3', ''])(
+  'CUDA_VISIBLE_DEVICES=%j is saved, and outlasts a later --at-boot',
+  (value) => {
+    const saved = renderEnvironment({ CUDA_VISIBLE_DEVICES: value });
+    expect(saved).toBe(`CUDA_VISIBLE_DEVICES="${value}"\n`);
+    expect(renderEnvironment({}, saved)).toBe(saved);
+  },
+);

@@ -96,8 +96,9 @@ function renderMarkerLine(data: string): string {
   return `# Written by "mesozoo up --at-boot" for ${JSON.stringify(data)}.`;
 }
 
-const INHERITED_VARIABLES =
-  /^(HOME|USER|LOGNAME|LANG|LC_\w+|TZ|DOCKER_CONFIG|MESOZOO_(?!INVITATION$|DETACHED$)\w+)$/;
+const SESSION_VARIABLES = /^(HOME|USER|LOGNAME|LANG|LC_\w+|TZ|DOCKER_CONFIG)$/;
+/** The variables that configure the cluster. */
+const SETTING_VARIABLES = /^(CUDA_VISIBLE_DEVICES|MESOZOO_(?!INVITATION$|DETACHED$)\w+)$/;
 /** One assignment in an environment file. A quoted value may span lines. */
 const ASSIGNMENT = /^(\w+)=(?:"(?:\\.|[^"\\])*"|[^\n]*)/gms;
 
@@ -105,7 +106,7 @@ const ASSIGNMENT = /^(\w+)=(?:"(?:\\.|[^"\\])*"|[^\n]*)/gms;
  * Renders the variables of `env` that the service should inherit. They go in a separate file
  * because they may contain secrets, and unit files are world-readable.
  *
- * The `MESOZOO_…` variables of the `previous` file stay, unless `env` has them. An operator repeats
+ * The `SETTING_VARIABLES` of the `previous` file stay, unless `env` has them. An operator repeats
  * `--at-boot` months later, from another shell, to change one option. That must not shorten the
  * history's retention, or drop the host's certificate.
  */
@@ -117,14 +118,23 @@ export function renderEnvironment(
   const directories = (env.PATH ?? '')
     .split(':')
     .filter((directory) => isAbsolute(directory) && !directory.includes('node_modules'));
-  const inherited = Object.entries(env).filter(([name]) => INHERITED_VARIABLES.test(name));
+  const inherited = Object.entries(env).filter(
+    ([name]) => SESSION_VARIABLES.test(name) || SETTING_VARIABLES.test(name),
+  );
   const kept = [...previous.matchAll(ASSIGNMENT)]
-    .filter(([, name = '']) => name.startsWith('MESOZOO_') && env[name] === undefined)
+    .filter(([, name = '']) => SETTING_VARIABLES.test(name) && env[name] === undefined)
     .map(([assignment]) => `${assignment}\n`);
   return [...(directories.length > 0 ? [['PATH', directories.join(':')]] : []), ...inherited]
     .map(([name, value = '']) => `${name}="${value.replace(/["\\`$]/g, '\\$&')}"\n`)
     .concat(kept)
     .join('');
+}
+
+/** Returns the names in an environment file that a later `--at-boot` keeps. */
+export function listSavedSettings(text: string): string[] {
+  return Array.from(text.matchAll(ASSIGNMENT), ([, name]) => name!).filter((name) =>
+    SETTING_VARIABLES.test(name),
+  );
 }
 
 /** Quotes one word of a list according to systemd.syntax(7), which differs from shell quoting. */
