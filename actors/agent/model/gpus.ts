@@ -138,7 +138,7 @@ export function assignGpus(
 export function withGpus(spec: LaunchSpec, gpus: AssignedGpus | undefined): LaunchSpec {
   // The host has no GPUs, so there is nothing to hide.
   if (gpus === undefined) return spec;
-  const ids = gpus.assigned.map(({ id }) => id).join(',');
+  const ids = gpus.assigned.map(getDeviceName).join(',');
   return {
     ...spec,
     env: {
@@ -156,6 +156,11 @@ export function withGpus(spec: LaunchSpec, gpus: AssignedGpus | undefined): Laun
       given: [...getDeviceNodes(gpus.assigned), ...gpus.sharedNodes],
     },
   };
+}
+
+/** CUDA and NVIDIA's container runtime know a UUID only by its prefix, which a Jetson's lacks. */
+function getDeviceName({ id, index }: Gpu): string {
+  return /^(GPU|MIG)-/.test(id) ? id : String(index);
 }
 
 /** Launchers such as DeepSpeed accept only numbers. Returns undefined if only UUIDs are safe. */

@@ -38,7 +38,7 @@ export function createHostUsage(
     const gpus = await nvidia.read();
     // The driver did not answer at the agent's start, so we have been using a list that an earlier
     // run saved. Now it answers, and we detect the real GPUs.
-    if (nvidia.isAssumed && !gpus.isUnanswered)
+    if (nvidia.isAssumed && gpus.samples.size > 0)
       detection.current = await nvidia.find(process.env.CUDA_VISIBLE_DEVICES);
     await detectNewGpus(nvidia, detection, [...gpus.samples.keys()]);
     const skipsBusy = options.busyGpus === 'skip' && gpus.samples.size > 0;

@@ -3,7 +3,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { assignGpus, requireDeviceNodes } from '#actors/agent/model/gpus.ts';
+import { assignGpus, requireDeviceNodes, withGpus } from '#actors/agent/model/gpus.ts';
+import type { HostReading } from '#actors/ports/host-usage.ts';
+import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { A100, StandInNvidiaSmi } from '#tests/support/nvidia/nvidia-smi.ts';
 import { silentLog } from '../../../basics/silent-log.ts';
 import { GpuInventory } from './gpu-inventory.ts';
@@ -48,7 +50,7 @@ it.each([
     'absent-smi was not found',
     () => pretended('', { nvidiaSmi: 'absent-smi', nodes: ['nvidia0'] }),
   ],
-  ['nvidia-smi lists no GPU', () => pretended('echo "1, 2, [N/A]"')],
+  ['nvidia-smi lists no GPU', () => pretended('echo a warning')],
   ['nvidia-smi exited with 6: No devices', () => pretended('echo No devices; exit 6')],
   [
     'nvidia-smi timed out after 0.2 s: turn on persistence mode, or raise MESOZOO_HEALTH_TIMEOUT_SECONDS',
@@ -177,4 +179,67 @@ it.each([
   expect(await pretended('sleep 60', { ...host, healthTimeoutSeconds: 0.2 }).find()).toEqual(
     before,
   );
+});
+
+const usageOptions = { healthTimeoutSeconds: 30, busyGpus: 'give' } as const;
+
+it.each([
+  'echo "Failed to initialize NVML: Driver/library version mismatch"; exit 18',
+  'echo "No devices were found"; exit 6',
+  'echo "Unable to determine the device handle for GPU0: Unknown Error"; exit 255',
+  'kill -SEGV $$',
+  'echo "0, [N/A], [N/A], [N/A]"',
+  'exit 0',
+  undefined,
+])(
+  'the saved GPUs are withdrawn until the repair, with and without a limit: %s',
+  async (script) => {
+    for (const gpus of [undefined, 1]) {
+      const directory = mkdtempSync(join(root, 'broken'));
+      const nvidiaSmi = join(directory, 'nvidia-smi');
+      const install = (text: string) =>
+        writeFileSync(nvidiaSmi, `#!/bin/sh\n${text}`, { mode: 0o755 });
+      const inventory = new GpuInventory(join(directory, 'gpus.json'), silentLog);
+      const nvidia = pretended('', { nvidiaSmi, inventory, gpus });
+      install(THREE);
+      const before = await nvidia.find();
+      if (script === undefined) rmSync(nvidiaSmi);
+      else install(script);
+      const detection = { current: await nvidia.find() };
+      const { read } = createHostUsage(usageOptions, nvidia, detection);
+      expect((await new Promise<HostReading>(read!)).gpus?.samples.size).toBe(0);
+      expect(detection.current).toEqual(before);
+      install(THREE);
+      expect((await new Promise<HostReading>(read!)).gpus?.samples.size).toBe(3);
+      expect([detection.current, nvidia.isAssumed]).toEqual([before, false]);
+    }
+  },
+);
+
+it('a failed listing of MIG instances does not replace the saved ones', async () => {
+  const smi = new StandInNvidiaSmi(join(root, 'listing'), { gpus: [{ mig: ['1g.10gb'] }] });
+  const inventory = new GpuInventory(join(root, 'listing.json'), silentLog);
+  const find = (script: string) => pretended(`${script}; ${smi.path} "$@"`, { inventory }).find();
+  const before = await find(':');
+  expect((await find('[ $1 != -L ] || exit 255')).gpus?.own).toEqual(before.gpus!.own);
+});
+
+it('the GPU of a Jetson is found, and tasks get its index', async () => {
+  const nvidia = pretended('echo "0, 00000000-1111-5222-9333-444444444444, Orin (nvgpu), [N/A]"');
+  const { gpus, capability } = await nvidia.find();
+  expect(capability).toEqual({ name: 'gpu', value: 'Orin (nvgpu)' });
+  expect((await nvidia.read()).samples.has(gpus!.own[0]!.id)).toBe(true);
+  expect(withGpus({ env: {} } as LaunchSpec, assignGpus(gpus!, gpus!.own)).env).toMatchObject({
+    CUDA_VISIBLE_DEVICES: '0',
+    NVIDIA_VISIBLE_DEVICES: '0',
+  });
+});
+
+it.each([
+  [':', 0, /MESOZOO_GPUS=N.*: 3, \[N\/A\], X$/],
+  [THREE, 3, /UUID: 3, \[N\/A\], X$/],
+])('a row that is not understood is a fault, after %s', async (script, count, error) => {
+  const nvidia = pretended(`${script}; echo "3, [N/A], X"`);
+  expect((await nvidia.find()).gpus?.own).toHaveLength(count);
+  expect((await nvidia.read()).error).toMatch(error);
 });

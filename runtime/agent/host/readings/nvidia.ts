@@ -17,8 +17,12 @@ const SHARED_NODES = ['nvidiactl', 'nvidia-uvm', 'nvidia-uvm-tools'];
 const TIMEOUT_REMEDY = 'turn on persistence mode, or raise MESOZOO_HEALTH_TIMEOUT_SECONDS';
 /** Replaces the figures of a failed GPU. Working GPUs may print `[N/A]` or `[Unknown Error]`. */
 const FAILURE_MARK = /GPU is lost|GPU requires reset|ERR!/i;
-/** nvidia-smi's exit status while the driver is not loaded. */
-const EXIT_NO_DRIVER = 9;
+/** nvidia-smi's exit status for an argument that it does not know, as with an old driver. */
+const EXIT_BAD_ARGUMENT = 2;
+/** The first field is a number, or a missing value such as `[N/A]`. Other lines are messages. */
+const ROW = /^ *(\d+|\[.*?\]) *,/;
+/** The UUID of a Jetson's GPU has no prefix. */
+const UUID = /^(GPU-[\w-]+|[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12})$/i;
 
 export interface NvidiaOptions {
   /** A name on the PATH, or a path. */
@@ -26,8 +30,8 @@ export interface NvidiaOptions {
   /** The directory of the device nodes. */
   readonly gpuDevices: string;
   /**
-   * The maximum number of GPUs to use. If none is detected, this many are assumed, identified by
-   * index.
+   * The maximum number of GPUs to use. On a host that has never listed one, this many are assumed,
+   * identified by index.
    */
   readonly gpus?: number | undefined;
   /** See `HostGpus`. */
@@ -43,8 +47,14 @@ export interface NvidiaOptions {
 interface QueryResult {
   readonly output: string;
   readonly error?: string;
-  /** The driver is slow or not loaded yet, which says nothing about the devices. */
-  readonly isUnanswered?: boolean;
+  readonly status?: number | undefined;
+}
+
+interface GpuRows {
+  /** The fields of each row, by UUID. */
+  readonly rows: ReadonlyMap<string, readonly string[]>;
+  readonly error: string | undefined;
+  readonly hasUnreadRow: boolean;
 }
 
 export class Nvidia {
@@ -70,23 +80,40 @@ export class Nvidia {
       inventory,
       closesNodes = false,
     } = this.options;
-    const { output, error, isUnanswered } = await this.runQuery(
-      '--query-gpu=index,uuid,name,memory.total',
+    const { rows, error, hasUnreadRow } = await this.queryGpus('name,memory.total');
+    const minors = readMinorNumbers();
+    const cards = Array.from(
+      rows,
+      ([id, [index, , name = '']]): Gpu => ({
+        id,
+        index: Number(index),
+        deviceNode: this.findDeviceNode(`nvidia${minors.get(id) ?? index}`),
+        // A missing value is in brackets: `[N/A]`.
+        model: /^\w/.test(name) ? name : undefined,
+      }),
     );
-    const rows = [...output.matchAll(/^ *(\d+), *(GPU-[\w-]+) *(?:, *([^,\r\n]*).*)?$/gm)];
+    let isAnswered = cards.length > 0;
+    const listed = !isAnswered
+      ? []
+      : await expandMigInstances(cards, async (...args) => {
+          const result = await this.run(args);
+          // A lost GPU fails every call. Any other failure may hide the instances of a GPU.
+          if (result.error && !error && result.status !== EXIT_BAD_ARGUMENT) isAnswered = false;
+          return result.output;
+        });
     // Some of these nodes are created only when CUDA is first used.
     const sharedNodes = SHARED_NODES.map((name) => resolve(this.options.gpuDevices, name));
-    // The driver is slow or not loaded yet, as just after a boot. Without GPUs, the agent would
+    // The driver is not loaded yet, or is broken until a reboot. Without GPUs, the agent would
     // register as a host that has none. So we assume those that an earlier run has saved. They get
     // no task until a reading lists them.
-    const saved = isUnanswered && count !== 0 ? inventory?.restore() : undefined;
+    const saved = !isAnswered && count !== 0 ? inventory?.restore() : undefined;
     this.isAssumed = saved !== undefined;
-    if (rows.length === 0 && saved === undefined) {
+    if (cards.length === 0 && saved === undefined) {
       if (!count) {
         // Tasks of this agent's previous run, or of another agent, may be using the devices.
         const all = this.findProgram() ? this.listUnidentifiedGpus() : [];
         return {
-          ...(all.length > 0 && { gpus: { all, own: [], sharedNodes } }),
+          ...((all.length > 0 || hasUnreadRow) && { gpus: { all, own: [], sharedNodes } }),
           capability: { name: 'gpu', missing: error ?? 'nvidia-smi lists no GPU' },
         };
       }
@@ -94,20 +121,9 @@ export class Nvidia {
       const all = Array.from({ length: count }, (_, index) => ({ id: String(index), index }));
       return { gpus: { all, own: all, sharedNodes }, capability: { name: 'gpu' } };
     }
-    const minors = readMinorNumbers();
-    const cards = Array.from(
-      new Map(rows.map((row) => [row[2]!, row])),
-      ([id, [, index, , name = '']]): Gpu => ({
-        id,
-        index: Number(index),
-        deviceNode: this.findDeviceNode(`nvidia${minors.get(id) ?? index}`),
-        // A missing value is in brackets: `[N/A]`.
-        model: /^\w/.test(name) ? name.trim() : undefined,
-      }),
-    );
-    const found =
-      saved ?? (await expandMigInstances(cards, async (...args) => (await this.run(args)).output));
-    if (error === undefined) inventory?.save(found);
+    const found = saved ?? listed;
+    if (isAnswered && (error === undefined || inventory?.restore() === undefined))
+      inventory?.save(found);
     // nvidia-smi omits a GPU that has failed. We add it from the saved list, so that the GPUs
     // behind it keep their positions, by which the agents of a host share them out.
     const all = error === undefined ? found : (inventory?.restore(found) ?? found);
@@ -139,32 +155,45 @@ export class Nvidia {
   }
 
   mayFindGpus(): boolean {
-    return this.options.gpus !== 0 && this.findProgram() !== undefined;
+    return this.options.gpus !== 0 && (this.isAssumed || this.findProgram() !== undefined);
   }
 
   /** Lists the GPUs that work now, with their load and memory. */
-  async read(): Promise<GpuReading & Pick<QueryResult, 'isUnanswered'>> {
-    let { output, error, isUnanswered } = await this.runQuery(
-      '--query-gpu=index,uuid,name,memory.total,utilization.gpu,memory.used',
-    );
+  async read(): Promise<GpuReading> {
+    let { rows, error } = await this.queryGpus('name,memory.total,utilization.gpu,memory.used');
     const samples = new Map<string, GpuSample>();
-    for (const [row, id] of output.matchAll(/^ *\d+, *(GPU-[\w-]+).*/gm)) {
-      const [loadPercent, memMiB] = row
-        .split(',')
+    for (const [id, values] of rows) {
+      const [loadPercent, memMiB] = values
         .slice(4)
-        .map((text) => (/^ *\d{1,7} *$/.test(text) ? Number(text) : undefined));
-      const mark = FAILURE_MARK.exec(row)?.[0];
-      if (mark === undefined) samples.set(id!, { loadPercent, memMiB });
+        .map((text) => (/^\d{1,7}$/.test(text) ? Number(text) : undefined));
+      const mark = FAILURE_MARK.exec(values.join())?.[0];
+      if (mark === undefined) samples.set(id, { loadPercent, memMiB });
       else error ??= `nvidia-smi reports "${mark}"`;
     }
-    return { samples, error, ...(isUnanswered && { isUnanswered }) };
+    return { samples, error };
   }
 
   /** Maps the UUID of each busy GPU to the pid of a process that uses it. */
   async busy(): Promise<Map<string, number>> {
     const { output } = await this.runQuery('--query-compute-apps=gpu_uuid,pid');
-    const rows = output.matchAll(/^ *(GPU-[\w-]+), *(\d+) *$/gm);
+    const rows = output.matchAll(/^ *([\w-]+), *(\d+) *$/gm);
     return new Map(Array.from(rows, ([, id, pid]) => [id!, Number(pid)]));
+  }
+
+  /** Each row has the index, the UUID and then `fields`. A row that lacks either is an error. */
+  private async queryGpus(fields: string): Promise<GpuRows> {
+    const { output, error } = await this.runQuery(`--query-gpu=index,uuid,${fields}`);
+    const rows = new Map<string, string[]>();
+    let unread: string | undefined;
+    for (const line of output.split('\n').filter((text) => ROW.test(text))) {
+      const values = line.split(',').map((value) => value.trim());
+      if (/^\d+$/.test(values[0]!) && UUID.test(values[1]!)) rows.set(values[1]!, values);
+      else unread ??= line;
+    }
+    if (unread === undefined) return { rows, error, hasUnreadRow: false };
+    const remedy = rows.size === 0 ? ' (MESOZOO_GPUS=N declares N GPUs)' : '';
+    const reason = `a row of nvidia-smi has no index and UUID${remedy}: ${toReasonLine(unread)}`;
+    return { rows, error: error ?? reason, hasUnreadRow: true };
   }
 
   private runQuery(query: string): Promise<QueryResult> {
@@ -176,12 +205,11 @@ export class Nvidia {
     if (path === undefined) return { output: '', error: `${this.options.nvidiaSmi} was not found` };
     const { output, failure, status, hasTimedOut } = await this.program.run([path, ...args]);
     if (failure === undefined) return { output };
-    if (hasTimedOut)
-      return { output, isUnanswered: true, error: `nvidia-smi ${failure}: ${TIMEOUT_REMEDY}` };
+    if (hasTimedOut) return { output, error: `nvidia-smi ${failure}: ${TIMEOUT_REMEDY}` };
     // If one GPU has failed, nvidia-smi exits with an error but still lists the others.
-    const line = output.split('\n').find((text) => text.trim() !== '' && !/^ *\d+,/.test(text));
+    const line = output.split('\n').find((text) => text.trim() !== '' && !ROW.test(text));
     const error = `nvidia-smi ${failure}${line ? `: ${toReasonLine(line)}` : ''}`;
-    return { output, error, isUnanswered: status === EXIT_NO_DRIVER };
+    return { output, error, status };
   }
 
   private findProgram(): string | undefined {
