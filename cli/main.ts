@@ -2,6 +2,7 @@
 
 import { isHostStopping } from '#runtime/basics/host-state.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
+import { raiseAddressTimeout } from '#runtime/net/address-timeout.ts';
 import type { Interrupt, Platform } from './core/context.ts';
 import { openPipedInput } from './core/input-source.ts';
 import { exitOnOutputError } from './core/output-errors.ts';
@@ -66,6 +67,7 @@ const clusterCommands: CommandTable = {
   leave: async () => (await import('./commands/cluster/leave.ts')).addLeave,
 };
 
+raiseAddressTimeout();
 // No top-level await: the bundle is CommonJS.
 void runCommandLine(process.argv.slice(2), platform, clusterCommands).then((exitCode) => {
   // A command may have printed an error, and gone on.

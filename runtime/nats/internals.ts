@@ -33,6 +33,8 @@ export {
 } from 'nats/lib/nats-base-client/internal_mod.js';
 
 const DNS_TIMEOUT_MS = 1000;
+/** For a name from /etc/hosts. A dial has 1.5 s for three round trips, so none may take longer. */
+const ADDRESS_TIMEOUT_MS = 500;
 
 /**
  * Resolves a host name, or returns it unchanged if DNS has no address for it. A server that is down
@@ -114,7 +116,8 @@ class SocketTransport extends NodeTransport {
   /** Lets `close` destroy a socket that still connects, which would keep the process alive. */
   override dial({ hostname, port }: { hostname: string; port: number }): Promise<Socket> {
     return new Promise((resolve, reject) => {
-      const socket = createConnection({ host: hostname, port, noDelay: true }, () => {
+      const options = { noDelay: true, autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS };
+      const socket = createConnection({ host: hostname, port, ...options }, () => {
         socket.removeAllListeners();
         resolve(socket);
       });

@@ -16,6 +16,7 @@ import { raisePriority } from '../basics/cpu-priority.ts';
 import { createLogger, type ProcessLogger } from '../basics/log.ts';
 import { serveLogLevel } from '../basics/log-level.ts';
 import { ProcessInspection } from '../inspection/process-inspection.ts';
+import { raiseAddressTimeout } from '../net/address-timeout.ts';
 import { type ProcessConfig, type ProcessKind, readConfig } from './config.ts';
 import { EXIT_INTERNAL, toExitCode } from './exit-codes.ts';
 import { startIdleGc } from './idle-gc.ts';
@@ -52,6 +53,7 @@ export interface ProcessOptions<Kind extends ProcessKind, P extends HostedPorts>
 export async function runProcess<Kind extends ProcessKind, P extends HostedPorts>(
   options: ProcessOptions<Kind, P>,
 ): Promise<void> {
+  raiseAddressTimeout();
   let config: ProcessConfig<Kind>;
   try {
     config = readConfig(options.kind, process.argv.slice(2), process.env);
