@@ -289,6 +289,8 @@ export const limits = {
   ingressHosts: 5,
   /** The text of an error in the report of an ingress host. */
   ingressDetailLength: 300,
+  /** A CA's link in that report. It must fit into the remedy of a problem. */
+  ingressLinkLength: 700,
   /** The leader holds all configuration keys and named secrets in memory, and one reply lists them. */
   configKeys: 1000,
   /** The retained values of all keys, as JSON. The leader and every coord hold them in memory. */

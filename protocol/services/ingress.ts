@@ -96,6 +96,10 @@ const certificateStatus = z.object({
   /** What is in the way of an order: the CA does not answer, the name leads elsewhere, or else. */
   obstacle: z.enum(['ca', 'name', 'order']).optional(),
   detail: detail.optional(),
+  /** A rate limit of the CA has refused the last order, and this is the time of the next. */
+  limitedUntilMs: z.number().min(0).max(8.64e15).optional(),
+  /** The CA's page for a name that it has paused. */
+  resumeUrl: z.string().max(limits.ingressLinkLength).optional(),
 });
 export type CertificateStatus = z.output<typeof certificateStatus>;
 

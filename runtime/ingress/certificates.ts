@@ -3,7 +3,8 @@
  * does either when a client asks for the domain, so we connect to it as such a client.
  *
  * A CA limits failed orders, and Caddy waits for minutes after one. So we first check that the CA
- * answers and that the name leads to the ingress, and order as soon as both hold.
+ * answers and that the name leads to the ingress, and order as soon as both hold. Between our
+ * orders, no other client can start one.
  */
 import { X509Certificate } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
@@ -18,6 +19,9 @@ import {
 } from '#protocol/services/ingress.ts';
 import { tryReadText } from '../basics/try-read.ts';
 import type { Settings } from './caddy-config.ts';
+import { OrderSchedule, PATIENCE_MS } from './order-schedule.ts';
+import { findRateLimit, type RateLimit } from './rate-limit.ts';
+import { setRenewalLock } from './renewal-lock.ts';
 import { fetchText, PROBE_ANSWER, PROBE_PATH } from './responder.ts';
 
 const READ_INTERVAL_MS = 2000;
@@ -25,32 +29,28 @@ const PROBE_INTERVAL_MS = 5000;
 const CA_TIMEOUT_MS = 10_000;
 /** Caddy gives up an order for a client after three minutes. */
 const ORDER_TIMEOUT_MS = 200_000;
-const ORDER_DELAY_MIN_MS = 10_000;
-/** Let's Encrypt allows five failed orders of a name in an hour. */
-const ORDER_DELAY_MAX_MS = 900_000;
-/**
- * Our checks may be wrong: behind NAT, a host often cannot reach its own public address. So an
- * obstacle only postpones the first order, by this time. A first order may also take this long.
- */
-const PATIENCE_MS = 60_000;
+/** The time in which Caddy gets the permission for an order that is due. */
+const PERMISSION_MS = 30_000;
 /** Caddy renews in the last third of a certificate's lifetime. */
 const RENEWAL_PART = 1 / 3;
 const WARNING_PART = 1 / 4;
 const WARNING_MS_MAX = 30 * 86_400_000;
 /** The report must fit into one read. */
-const DETAILS_MAX = 40;
+const DETAILS_MAX = 30;
+const LINKS_MAX = 5;
+const MINUTE_MS = 60_000;
 
 type Obstacle = Required<Pick<CertificateStatus, 'obstacle' | 'detail'>>;
 
 /** The work on a certificate that is missing or due for renewal. Times are monotonic. */
 interface Order {
-  readonly sinceMs: number;
+  readonly schedule: OrderSchedule;
   probeAtMs: number;
-  attempts: number;
-  attemptedAtMs: number;
+  permittedUntilMs: number;
   isConnected: boolean;
   obstacle?: Obstacle | undefined;
   failure?: Obstacle;
+  rateLimit?: RateLimit | undefined;
 }
 
 interface OwnCertificate {
@@ -101,12 +101,29 @@ export class Certificates {
     this.statuses = Object.fromEntries(domains.map((domain) => [domain, this.examine(domain)]));
     const detailed = Object.values(this.statuses).filter(({ detail }) => detail !== undefined);
     for (const status of detailed.slice(DETAILS_MAX)) status.detail = '…';
+    const paused = Object.values(this.statuses).filter(({ resumeUrl }) => resumeUrl !== undefined);
+    for (const status of paused.slice(LINKS_MAX)) status.resumeUrl = undefined;
     return this.statuses;
   }
 
   recordFailure(domain: string, error: string): void {
     const order = this.orders.get(domain);
-    if (order !== undefined) order.failure = { obstacle: 'order', detail: toDetail(error) };
+    if (order === undefined) return;
+    order.permittedUntilMs = 0;
+    order.rateLimit = findRateLimit(error);
+    const { text = error, retryAtMs } = order.rateLimit ?? {};
+    order.failure = { obstacle: 'order', detail: toDetail(text) };
+    order.schedule.recordFailure(retryAtMs && retryAtMs - Date.now() + performance.now());
+  }
+
+  /** Answers Caddy, which asks before it orders, renews or loads a certificate. */
+  permit(domain: string): boolean {
+    const { state } = this.examine(domain);
+    const order = this.orders.get(domain);
+    if (order === undefined || performance.now() < order.permittedUntilMs) return true;
+    if (state !== 'valid' && state !== 'expiring') return false;
+    setRenewalLock(this.settings.storage, domain, true);
+    return true;
   }
 
   private examine(domain: string): CertificateStatus {
@@ -120,9 +137,11 @@ export class Certificates {
     }
     const order = this.pursue(domain);
     const cause = order.obstacle ?? order.failure;
-    if (stored !== undefined) return { ...assess(stored), ...cause };
-    const isPending = cause === undefined && performance.now() - order.sinceMs < PATIENCE_MS;
-    return { state: isPending ? 'pending' : 'missing', ...cause };
+    const limit = describeRateLimit(order);
+    if (stored !== undefined) return { ...assess(stored), ...cause, ...limit };
+    const isPending =
+      cause === undefined && performance.now() - order.schedule.sinceMs < PATIENCE_MS;
+    return { state: isPending ? 'pending' : 'missing', ...cause, ...limit };
   }
 
   private readStored(domain: string): X509Certificate | undefined {
@@ -138,10 +157,9 @@ export class Certificates {
   private pursue(domain: string): Order {
     const nowMs = performance.now();
     const order = this.orders.get(domain) ?? {
-      sinceMs: nowMs,
+      schedule: new OrderSchedule(nowMs),
       probeAtMs: nowMs,
-      attempts: 0,
-      attemptedAtMs: nowMs,
+      permittedUntilMs: 0,
       isConnected: false,
     };
     this.orders.set(domain, order);
@@ -151,15 +169,16 @@ export class Certificates {
 
   private async advance(domain: string, order: Order): Promise<void> {
     order.probeAtMs = Number.POSITIVE_INFINITY;
-    const obstacle = await this.findObstacle(domain);
+    const { obstacle, addresses } = await this.check(domain);
     const nowMs = performance.now();
     order.probeAtMs = nowMs + PROBE_INTERVAL_MS;
-    // The earlier failures had a cause that is gone now.
-    if (order.obstacle !== undefined && obstacle === undefined) order.attempts = 0;
     order.obstacle = obstacle;
-    if (order.isConnected || nowMs - order.attemptedAtMs < getOrderDelayMs(order)) return;
-    order.attempts += 1;
-    order.attemptedAtMs = nowMs;
+    // Behind NAT, new addresses are the only sign that the name has been pointed at us.
+    order.schedule.recordCheck(obstacle && `${obstacle.obstacle} ${addresses.toSorted()}`);
+    if (order.isConnected || nowMs < order.schedule.dueAtMs) return;
+    order.schedule.recordOrder(nowMs);
+    order.permittedUntilMs = nowMs + PERMISSION_MS;
+    setRenewalLock(this.settings.storage, domain, false);
     order.isConnected = true;
     const { httpsPort: port } = this.settings;
     const socket = connect({
@@ -175,27 +194,31 @@ export class Certificates {
     });
   }
 
-  private async findObstacle(domain: string): Promise<Obstacle | undefined> {
+  private async check(domain: string): Promise<{ obstacle?: Obstacle; addresses: string[] }> {
     const { ca, httpPort } = this.settings;
     if (this.caProbe === undefined || performance.now() - this.caProbe.atMs >= PROBE_INTERVAL_MS)
       this.caProbe = { atMs: performance.now(), result: probeCa(ca) };
     let obstacle: Obstacle['obstacle'] = 'ca';
+    let addresses: string[] = [];
     try {
       await this.caProbe.result;
       obstacle = 'name';
-      await probeName(domain, httpPort);
-      return undefined;
+      addresses = (await lookup(domain, { all: true })).map(({ address }) => address);
+      await probeName(domain, addresses, httpPort);
+      return { addresses };
     } catch (error) {
       const { message } = error instanceof AggregateError ? error.errors[0] : error;
-      return { obstacle, detail: toDetail(message) };
+      return { obstacle: { obstacle, detail: toDetail(message) }, addresses };
     }
   }
 }
 
-function getOrderDelayMs({ obstacle, attempts }: Order): number {
-  if (obstacle !== undefined) return attempts === 0 ? PATIENCE_MS : ORDER_DELAY_MAX_MS;
-  if (attempts === 0) return 0;
-  return Math.min(ORDER_DELAY_MIN_MS * 2 ** (attempts - 1), ORDER_DELAY_MAX_MS);
+function describeRateLimit({ rateLimit, schedule }: Order): Partial<CertificateStatus> {
+  if (rateLimit === undefined) return {};
+  // Whole minutes keep the report from changing at each reading.
+  const dueAtMs = schedule.dueAtMs - performance.now() + Date.now();
+  const limitedUntilMs = Math.ceil(dueAtMs / MINUTE_MS) * MINUTE_MS;
+  return { limitedUntilMs, resumeUrl: rateLimit.resumeUrl };
 }
 
 function assess(certificate: X509Certificate): CertificateStatus {
@@ -223,8 +246,7 @@ function probeCa(url: string): Promise<void> {
 }
 
 /** Rejects unless an ingress host answers at one of the domain's addresses. */
-async function probeName(domain: string, httpPort: number): Promise<void> {
-  const addresses = await lookup(domain, { all: true });
+async function probeName(domain: string, addresses: string[], httpPort: number): Promise<void> {
   const probe = async (address: string, port: number) => {
     const answer = await fetchText(address, port, PROBE_PATH, domain).catch((error: Error) => {
       throw new Error(`it is at ${address}: ${error.message}`);
@@ -234,7 +256,7 @@ async function probeName(domain: string, httpPort: number): Promise<void> {
   };
   const ports = [...new Set([80, httpPort])];
   await Promise.any(
-    addresses.slice(0, 10).flatMap(({ address }) => ports.map((port) => probe(address, port))),
+    addresses.slice(0, 10).flatMap((address) => ports.map((port) => probe(address, port))),
   );
 }
 

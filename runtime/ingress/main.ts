@@ -20,6 +20,7 @@ import {
   type RoutingTable,
   SETTINGS_VARIABLE,
 } from '#protocol/services/ingress.ts';
+import { raiseAddressTimeout } from '../net/address-timeout.ts';
 import { Caddy } from './caddy.ts';
 import {
   buildCaddyConfig,
@@ -34,6 +35,7 @@ import { createResponder } from './responder.ts';
 const INTERVAL_MS = 500;
 
 async function main(): Promise<void> {
+  raiseAddressTimeout();
   // Caddy must read the routes. It keeps its own files private.
   process.umask(0o022);
   mkdirSync(CADDY_DIRECTORY, { recursive: true });
@@ -60,6 +62,7 @@ async function main(): Promise<void> {
     getTable: () => table,
     // An unusable certificate must not be deployed to the next host.
     isReady: () => caddy.isServing && own.fault === undefined,
+    permit: (domain) => certificates.permit(domain),
   });
   await once(responder.listen(settings.responderPort, '127.0.0.1'), 'listening');
   if (settings.caRoot !== undefined)

@@ -1,7 +1,7 @@
 /**
  * The HTTP server behind Caddy, on loopback. It gets the requests that have no route, Caddy's
- * question whether it may order a certificate, and the readiness check. No request changes anything,
- * so other accounts on the host may use it too.
+ * question whether it may order a certificate, and the readiness check. No request brings an order
+ * forward, so other accounts on the host may use it too.
  */
 import { createServer, get, type IncomingMessage, type Server } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -20,6 +20,7 @@ export const PROBE_ANSWER = 'mesozoo-ingress\n';
 interface Instance {
   getTable(): RoutingTable;
   isReady(): boolean;
+  permit(domain: string): boolean;
 }
 
 type Answer = readonly [status: number, body?: string, headers?: Record<string, string>];
@@ -40,7 +41,8 @@ function answerHost({ url = '' }: IncomingMessage, instance: Instance): Answer {
   const [path, query] = url.split('?');
   if (path !== ASK_PATH) return [instance.isReady() ? 200 : 503];
   const domain = new URLSearchParams(query).get('domain') ?? '';
-  return [Object.hasOwn(instance.getTable().domains, domain) ? 200 : 404];
+  if (!Object.hasOwn(instance.getTable().domains, domain)) return [404];
+  return [instance.permit(domain) ? 200 : 429];
 }
 
 async function answerClient(

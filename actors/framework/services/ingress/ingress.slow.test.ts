@@ -187,6 +187,15 @@ test('what the hosts report becomes problems, which end with their cause', () =>
   ]);
 
   const expiresAtMs = Date.UTC(2030, 0, 2);
+  const limited = { ...missing, obstacle: 'order', limitedUntilMs: expiresAtMs } as const;
+  cluster.report(1, { certificates: { [SHOP]: limited } });
+  expect(cluster.problems[1]).toMatch(/the CA limits .*wait .* at 2030-01-02 00:00 UTC$/);
+  const resumeUrl = `https://ca.example/unpause?jwt=${'x'.repeat(660)}`;
+  for (const obstacle of ['order', 'name'] as const) {
+    cluster.report(1, { certificates: { [SHOP]: { ...limited, obstacle, resumeUrl } } });
+    expect(cluster.problems[1]).toContain(`resume it at ${resumeUrl} `);
+  }
+
   cluster.report(0, { certificates: { [SHOP]: { state: 'valid', expiresAtMs } } });
   cluster.report(1, { certificates: { [SHOP]: { state: 'expiring', expiresAtMs, isOwn: true } } });
   expect(cluster.problems).toEqual([expect.stringMatching(/^CERTIFICATE_EXPIRING .*2030-01-02/)]);

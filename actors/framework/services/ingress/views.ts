@@ -30,6 +30,7 @@ interface HostState {
 
 const COMMAND = 'mesozoo service ingress';
 const LOGS = `"mesozoo service logs ${INGRESS_SERVICE}"`;
+const RESTART = `"mesozoo service restart ${INGRESS_SERVICE}"`;
 const INSTALL = `an operator can install Caddy ${OLDEST_CADDY} or later there (Debian, Ubuntu: "apt install caddy && systemctl disable --now caddy"; others: https://caddyserver.com/docs/install), or name it with "${COMMAND} --caddy PATH"`;
 const OTHER_PORTS = `choose others with "${COMMAND} --http-port N --https-port N", and forward 80 and 443 to them`;
 
@@ -140,15 +141,16 @@ function explainFault(host: string, { kind, detail }: IngressFault): ProblemText
 function explainCertificate(
   domain: string,
   hosts: readonly string[],
-  { state, expiresAtMs = 0, isOwn, obstacle, detail }: CertificateStatus,
+  status: CertificateStatus,
 ): ProblemText {
+  const { state, expiresAtMs = 0, isOwn, obstacle, detail } = status;
   const where = `${domain} on ${hosts.join(', ')}`;
-  const date = `${new Date(expiresAtMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
   const fact =
     state === 'missing'
       ? `there is no certificate for ${where}`
-      : `the certificate for ${where} ${state === 'expired' ? 'has expired' : 'expires'} at ${date}`;
+      : `the certificate for ${where} ${state === 'expired' ? 'has expired' : 'expires'} at ${formatTime(expiresAtMs)}`;
   if (isOwn) return { message: fact, remedy: 'an operator can set its secret to a newer one' };
+  const limit = explainRateLimit(status);
   switch (obstacle) {
     case 'ca':
       return {
@@ -158,12 +160,25 @@ function explainCertificate(
     case 'name':
       return {
         message: `${fact}, and the name does not lead to the ingress (${detail})`,
-        remedy: `point its DNS records at the ingress hosts, and open ports 80 and 443 to them; the order follows by itself`,
+        remedy: `point its DNS records at the ingress hosts, and open ports 80 and 443 to them; ${limit ?? 'the order follows by itself'}`,
       };
     default:
+      if (limit !== undefined)
+        return { message: `${fact}, and the CA limits its orders (${detail})`, remedy: limit };
       return {
         message: detail ? `${fact}, and its order has failed (${detail})` : fact,
-        remedy: `check that the CA reaches port 80 under this name; the order is repeated, and an operator can see ${LOGS}`,
+        remedy: `check that the CA reaches port 80 under this name; the order is repeated after a growing delay, or at once after ${RESTART}, and an operator can see ${LOGS}`,
       };
   }
+}
+
+function explainRateLimit({ limitedUntilMs, resumeUrl }: CertificateStatus): string | undefined {
+  if (limitedUntilMs === undefined) return undefined;
+  const next = `the next order follows at ${formatTime(limitedUntilMs)}`;
+  if (resumeUrl === undefined) return `wait for the end of the CA's rate limit; ${next}`;
+  return `if the CA has paused the name, resume it at ${resumeUrl} ; ${next}, or after ${RESTART}`;
+}
+
+function formatTime(atMs: number): string {
+  return `${new Date(atMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 }
