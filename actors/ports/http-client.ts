@@ -14,7 +14,11 @@ export interface HttpClientRequest {
 
 export type HttpOutcome =
   /** `bodyStart` has at least the first 256 bytes of the response, if those arrive in time. */
-  | { readonly status: number; readonly bodyStart: string }
+  | {
+      readonly status: number;
+      readonly bodyStart: string;
+      readonly retryAfterMs?: number | undefined;
+    }
   /** A cause such as "ECONNREFUSED". It has no part of the URL, because every user may read it. */
   | { readonly error: string };
 

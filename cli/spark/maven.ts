@@ -2,12 +2,14 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
+import { streamUrl } from '#runtime/net/http/download.ts';
 import type { Platform } from '../core/context.ts';
 
 const MAVEN_CENTRAL = 'https://repo.maven.apache.org/maven2';
-const DOWNLOAD_TIMEOUT_MS = 120_000;
+const STALL_MS = 60_000;
 
 /** Reads from ~/.m2, or else from Maven Central or its mirror. Rejects with UNAVAILABLE. */
 export async function fetchArtifact(
@@ -19,7 +21,10 @@ export async function fetchArtifact(
   const mirror = existsSync(settings) ? findMirror(readFileSync(settings, 'utf8')) : undefined;
   const source = existsSync(local) ? local : `${mirror ?? MAVEN_CENTRAL}/${path}`;
   try {
-    const bytes = source === local ? readFileSync(local) : await download(source);
+    const bytes =
+      source === local
+        ? readFileSync(local)
+        : await buffer(streamUrl(source, { env, stallMs: STALL_MS }));
     if (createHash('sha256').update(bytes).digest('hex') === sha256) return bytes;
     throw new Error('wrong checksum');
   } catch (cause) {
@@ -29,12 +34,6 @@ export async function fetchArtifact(
       { cause },
     );
   }
-}
-
-async function download(url: string): Promise<Buffer> {
-  const response = await fetch(url, { signal: AbortSignal.timeout(DOWNLOAD_TIMEOUT_MS) });
-  if (!response.ok) throw new Error(`HTTP ${response.status}`);
-  return Buffer.from(await response.arrayBuffer());
 }
 
 /** Returns the URL of the first mirror of Maven Central in the text of a settings.xml. */

@@ -1,7 +1,10 @@
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { formatOptions, isClusterMode, translateArguments } from './arguments.ts';
 import {
   buildDriverCommand,
@@ -121,17 +124,19 @@ test('a missing JDK or Spark is named', () => {
 
 test("a download uses the user's mirror of Maven Central, and is verified", async () => {
   const HOME = mkdtempSync(join(tmpdir(), 'mesozoo-maven-'));
-  const download = vi.spyOn(globalThis, 'fetch').mockResolvedValue(new Response('altered'));
+  const server = createServer((_, response) => response.end('altered'));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   onTestFinished(() => {
-    download.mockRestore();
+    server.close();
     rmSync(HOME, { recursive: true });
   });
-  const mirror = (of: string, host: string) =>
-    `<mirror><mirrorOf>${of}</mirrorOf><url>https://${host}.example/</url></mirror>`;
+  const mirror = (of: string, path: string) =>
+    `<mirror><mirrorOf>${of}</mirrorOf><url>${url}/${path}/</url></mirror>`;
   mkdirSync(join(HOME, '.m2'));
   const settings = `<!-- ${mirror('*', 'a')} -->${mirror('*,!central', 'b')}${mirror('*', 'c')}`;
   writeFileSync(join(HOME, '.m2/settings.xml'), settings);
   await expect(fetchArtifact({ path: 'x.jar', sha256: '0' }, { HOME })).rejects.toThrow(
-    'https://c.example/x.jar (wrong checksum)',
+    `${url}/c/x.jar (wrong checksum)`,
   );
 });

@@ -9,6 +9,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
@@ -68,7 +69,7 @@ const sendHalf = (response: ServerResponse, content: Buffer, then?: () => void) 
 test.each<[string, string, Respond, RegExp]>([
   ['a changed archive', ARCHIVE, (r, bytes) => r.end(bytes.subarray(1)), /but SHA256SUMS has/],
   ['a truncated archive', ARCHIVE, (r, bytes) => sendHalf(r, bytes, () => r.destroy()), /cannot d/],
-  ['a missing archive', ARCHIVE, (r) => r.writeHead(404).end(), /HTTP status 404/],
+  ['a missing archive', ARCHIVE, (r) => r.writeHead(404).end(), /responded with 404/],
   ['a redirect loop', ARCHIVE, (r) => r.writeHead(302, { location: ARCHIVE }).end(), /redirect/],
   ['a page in place of the sums', 'SHA256SUMS', (r) => r.end('<p>Log in'), /does not list/],
 ])('%s is not unpacked', async (_, file, respond, reason) => {
@@ -82,7 +83,7 @@ test.each<[string, string, Respond]>([
   ['stalls in the archive', ARCHIVE, (response, content) => sendHalf(response, content)],
 ])('the download gives up on a server that %s', async (_, file, respond) => {
   await serveRelease({ [file]: respond });
-  await expect(unpackRelease(directory, 500)).rejects.toThrow('no data for 0.5 s');
+  await expect(unpackRelease(directory, 500)).rejects.toThrow('stalled for 0.5 s');
 });
 
 /** Copies the script into a clone of its own, on a host that has nats-server 2.9. */
@@ -97,6 +98,7 @@ function createClone() {
     'package-lock.json',
   ])
     cpSync(join(root, path), join(directory, path), { recursive: true });
+  symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
   writeProgram(join(directory, 'bin/nats-server'), 'echo nats-server: v2.9.10');
   const env = { ...process.env, PATH: `${directory}/bin:${process.env.PATH}` };
   const script = join(directory, 'supervisor/nats/ensure-nats-server.ts');

@@ -1,9 +1,9 @@
 /** Downloads a release of nats-server from its makers, and checks it against their SHA256SUMS. */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import http from 'node:http';
 import { join } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { streamUrl } from '#runtime/net/http/download.ts';
 
 /** The newest release that the tests run with. */
 export const NATS_RELEASE = '2.15.3';
@@ -45,33 +45,17 @@ export async function unpackRelease(directory: string, silenceMs = SILENCE_MS): 
 }
 
 async function download(url: string, silenceMs: number): Promise<Buffer> {
-  const stalled = new AbortController();
-  const reason = new Error(`no data for ${silenceMs / 1000} s`);
-  const timer = setTimeout(() => stalled.abort(reason), silenceMs);
-  // Makes `fetch` follow HTTPS_PROXY. The first releases of Node 24 lack the function.
-  const restoreProxy = http.setGlobalProxyFromEnv?.();
   try {
-    const response = await fetch(url, { signal: stalled.signal });
-    if (!response.ok) throw new Error(`HTTP status ${response.status}`);
-    if (url.startsWith('https:') && !response.url.startsWith('https:'))
-      throw new Error('the server redirects to an address without TLS');
-    const chunks: Uint8Array[] = [];
+    const chunks: Buffer[] = [];
     let bytes = 0;
-    for await (const chunk of response.body ?? []) {
-      timer.refresh();
+    for await (const chunk of streamUrl(url, { env: process.env, stallMs: silenceMs })) {
       chunks.push(chunk);
       bytes += chunk.length;
       if (bytes > FILE_BYTES_MAX) throw new Error('the file is too large');
     }
     return Buffer.concat(chunks);
   } catch (error) {
-    // `fetch` puts the system's error into the cause.
-    const { message, cause } = error as Error;
-    return fail(`cannot download ${url}: ${(cause as Error | undefined)?.message || message}`);
-  } finally {
-    clearTimeout(timer);
-    stalled.abort();
-    restoreProxy?.();
+    return fail(`cannot download ${url}: ${(error as Error).message}`);
   }
 }
 

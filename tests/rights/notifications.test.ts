@@ -10,7 +10,7 @@ import { failOver } from '../mesos/scheduler/frameworks.ts';
 import { MultiUserCluster, request } from './multi-user-cluster.ts';
 
 const URL = 'http://localhost/hook';
-const FIXED = { timeoutSeconds: 720, limits: { cpus: 0.25, mem: 128, processes: 64 } };
+const FIXED = { timeoutSeconds: 4320, limits: { cpus: 0.25, mem: 128, processes: 64 } };
 
 let users: MultiUserCluster;
 let launched: LaunchSpec[];

@@ -479,3 +479,16 @@ test('no znode, reply or refusal has a URL', () => {
   for (const url of ['file:///TOKEN', 'chat.example/TOKEN', 'http://[TOKEN', `${URL}\nx`])
     expect(() => world.call('alert.set', { receiver: 'webhook', url })).toThrow(/or http:\/\/$/);
 });
+
+test.each(['webhook', 'heartbeat'] as const)('the %s obeys Retry-After', (receiver) => {
+  let count = 0;
+  world.answer = ({ body }) => {
+    if ((body === undefined) !== (receiver === 'heartbeat')) return reply(200);
+    return ++count === 1 ? { ...reply(429), retryAfterMs: 600_000 } : reply(200);
+  };
+  world.call('alert.set', { receiver, url: `${URL}/other` });
+  world.run(590);
+  expect(count).toBe(1);
+  world.run(40);
+  expect(count).toBe(2);
+});

@@ -13,6 +13,8 @@ import { addressPost, detectFormat } from './post-formats.ts';
 const TIMEOUT_MS = 10_000;
 /** The next request starts at the first check after the pause, which makes 20 s and a minute. */
 const pausesMs = { webhook: 17_000, heartbeat: 57_000 };
+/** A receiver's wrong `Retry-After` must not end all alerts. */
+const RETRY_AFTER_MS_MAX = 86_400_000;
 
 export const receiverRecord = z.object({
   /** Its variables are `url`, and `format` if an operator has written one. */
@@ -41,6 +43,8 @@ export class Receiver {
   private record: ReceiverRecord;
   /** Finite from a refusal of a body, until the receiver has got all changes. */
   private bytesMax = Infinity;
+  /** The monotonic end of the pause that the last response has asked for. */
+  private notBeforeMs = 0;
 
   constructor(deps: ReceiverDeps, name: ReceiverName, record: ReceiverRecord) {
     const { clock, inspection, seal } = deps;
@@ -55,7 +59,7 @@ export class Receiver {
   }
 
   get isIdle(): boolean {
-    return this.lifecycle.matches('idle');
+    return this.lifecycle.matches('idle') && this.deps.clock.monotonicMs() >= this.notBeforeMs;
   }
 
   get isWorking(): boolean {
@@ -84,7 +88,7 @@ export class Receiver {
     done: (failure?: Failure) => void,
   ): void {
     const { url, writtenFormat, bytesMax } = this;
-    const { httpClient, writes } = this.deps;
+    const { clock, httpClient, writes } = this.deps;
     const finish = (failure?: Failure, changeCount = 0) => {
       // If the URL was replaced meanwhile, the new one must get these changes too.
       if (!this.lifecycle.isDone()) {
@@ -103,6 +107,8 @@ export class Receiver {
     const send = () =>
       httpClient?.send(request, (outcome) => {
         const failure = findFailure(outcome);
+        const askedMs = (failure && 'status' in outcome && outcome.retryAfterMs) || 0;
+        this.notBeforeMs = clock.monotonicMs() + Math.min(askedMs, RETRY_AFTER_MS_MAX);
         if (post && failure?.isOfBody) this.shrink(countBytes(post.body), bytesMax);
         else if (!failure && post?.changeCount === content?.changes.length)
           this.bytesMax = Infinity;

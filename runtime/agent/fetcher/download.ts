@@ -1,20 +1,14 @@
-/**
- * Streams the content of a URI in a fetch worker. Avoids `fetch`, which blocks some ports and
- * decompresses gzip responses.
- */
+/** Streams the content of a URI in a fetch worker. */
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
-import http, { type IncomingMessage } from 'node:http';
-import https from 'node:https';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { DownloadRefusal, streamUrl } from '../../net/http/download.ts';
 import type { WriteBudget } from './budget.ts';
 import type { Download } from './job.ts';
 
-const REDIRECTS = [301, 302, 303, 307, 308];
-const REDIRECTS_MAX = 10;
-/** A download must receive this much to reset the stall timer. */
-const PROGRESS_BYTES = 1024;
+/** A worker that waits keeps other fetches waiting. */
+const PAUSE_MS_MAX = 600_000;
 
 /**
  * Throws NO_FILE, a budget error or a system error. A checksum mismatch is thrown after the last
@@ -56,52 +50,17 @@ async function* streamHttp(
   budget: WriteBudget,
   stallMs: number,
 ): AsyncGenerator<Uint8Array> {
-  const stalled = new AbortController();
-  const timer = setTimeout(() => stalled.abort(), stallMs);
+  const onSize = (bytes: number) => budget.expect(bytes);
   try {
-    const response = await get(new URL(url), stalled.signal);
-    budget.expect(Number(response.headers['content-length'] ?? 0));
-    let bytes = 0;
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      yield chunk;
-      bytes += chunk.length;
-      if (bytes < PROGRESS_BYTES) continue;
-      bytes = 0;
-      timer.refresh();
-    }
-    // A response without a declared length looks complete after the stall timer has closed its
-    // connection.
-    stalled.signal.throwIfAborted();
+    yield* streamUrl(url, { env: process.env, stallMs, pauseMsMax: PAUSE_MS_MAX, onSize });
   } catch (cause) {
     if (cause instanceof MesozooError) throw cause;
-    const { code, message } = cause as NodeJS.ErrnoException;
-    const detail = code === 'ECONNRESET' ? 'the connection was reset' : message || code;
-    const reason = stalled.signal.aborted ? `the download stalled for ${stallMs / 1000} s` : detail;
-    throw new MesozooError('NO_FILE', `${reason}; check the server, and that agents can reach it`, {
-      cause,
-    });
-  } finally {
-    clearTimeout(timer);
+    const message = `${(cause as Error).message}; ${chooseRemedy(cause)}`;
+    throw new MesozooError('NO_FILE', message, { cause });
   }
 }
 
-async function get(url: URL, signal: AbortSignal, redirects = 0): Promise<IncomingMessage> {
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const headers = { 'user-agent': 'mesozoo', accept: '*/*' };
-    (url.protocol === 'https:' ? https : http)
-      .get(url, { signal, headers }, resolve)
-      .on('error', reject);
-  });
-  const { statusCode = 0, headers } = response;
-  if (statusCode === 200) return response;
-  response.destroy();
-  const refusal = (reason: string) =>
-    new MesozooError('NO_FILE', `the server ${reason}; check the URI`);
-  if (!REDIRECTS.includes(statusCode) || headers.location === undefined)
-    throw refusal(`responded with ${statusCode} ${http.STATUS_CODES[statusCode] ?? ''}`);
-  if (redirects === REDIRECTS_MAX) throw refusal(`redirects more than ${REDIRECTS_MAX} times`);
-  const next = new URL(headers.location, url);
-  if (next.protocol !== 'https:' && next.protocol !== url.protocol)
-    throw refusal(`redirects from ${url.protocol}// to ${next.protocol}//`);
-  return get(next, signal, redirects + 1);
+function chooseRemedy(error: unknown): string {
+  if (!(error instanceof DownloadRefusal)) return 'check the server, and that agents can reach it';
+  return error.isTemporary ? 'try again later' : 'check the URI';
 }

@@ -14,7 +14,7 @@ import type { Job, Report } from './job.ts';
  * The only variables that a worker inherits; the rest of the agent's environment may hold secrets.
  */
 const INHERITED_VARIABLES =
-  /^((https?|no)_proxy|NODE_EXTRA_CA_CERTS|NODE_COMPILE_CACHE|SSL_CERT_(FILE|DIR)|PATH)$/i;
+  /^((https?|all|no)_proxy|NODE_EXTRA_CA_CERTS|NODE_COMPILE_CACHE|SSL_CERT_(FILE|DIR)|PATH)$/i;
 /** A worker that is blocked in a file system may take much longer to die. */
 const EXIT_TIMEOUT_MS = 2_000;
 
@@ -85,7 +85,7 @@ async function runInWorker(job: Job, { descriptors, signal, began }: RunOptions)
   const child = fork(file, [source], {
     ...buildForkOptions(job.user, 3 + descriptors.length),
     serialization: 'advanced',
-    env: { ...Object.fromEntries(passed), NODE_USE_ENV_PROXY: '1', NODE_USE_SYSTEM_CA: '1' },
+    env: { ...Object.fromEntries(passed), NODE_USE_SYSTEM_CA: '1' },
     stdio: ['ignore', 'ignore', 'ignore', 'ipc', ...descriptors],
   });
   lowerPriority(child);

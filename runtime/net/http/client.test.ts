@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { createHttpClient } from './client.ts';
+import { streamUrl } from './download.ts';
 
 async function listen(handler?: RequestListener) {
   const server = createServer(handler).listen(0, '127.0.0.1');
@@ -77,4 +78,44 @@ test('closes its connection to a proxy that never opens the tunnel', async () =>
   await once(socket.resume(), 'end');
   socket.destroy();
   expect(await outcome).toHaveProperty('error');
+});
+
+test('never goes around a proxy that it cannot use, and names no password', async () => {
+  const { server, url } = await listen((_, response) => response.end());
+  server.on('connect', (_, socket) => socket.end('HTTP/1.1 407 No\r\n\r\n'));
+  expect(await send(url, { env: { ALL_PROXY: 'socks5://127.0.0.1' } })).toEqual({
+    error: 'the proxy variable is not an http:// or https:// URL',
+  });
+  const https_proxy = url.replace('http://', 'ada:secret@');
+  expect(await send('https://chat.example/', { env: { https_proxy } })).toEqual({
+    error: 'the proxy has opened no tunnel (407)',
+  });
+});
+
+test.each([
+  ['120', 120_000],
+  ['Sun, 06 Nov 1994 08:50:00 GMT', 60_000],
+  ['Sunday, 06-Nov-94 08:50:00 GMT', 60_000],
+  ['Sun Nov  6 08:50:00 1994', 60_000],
+  ['Sun, 06 Nov 1994 08:00:00 GMT', 0],
+  ['-1', undefined],
+  ['Soon', undefined],
+])('reads Retry-After: %s', async (value, retryAfterMs) => {
+  const headers = { date: 'Sun, 06 Nov 1994 08:49:00 GMT', 'retry-after': value };
+  const { url } = await listen((_, response) => response.writeHead(429, headers).end());
+  expect(await send(url)).toEqual({ ...empty(429), retryAfterMs });
+});
+
+test.each([
+  [['0', '0'], 'file'],
+  [['61'], 'the server responded with 503 Service Unavailable, and asks to wait 61 s'],
+  [Array(6).fill('0'), 'the server responded with 503 Service Unavailable'],
+])('a download gets Retry-After: %j', async (values, result) => {
+  const { url } = await listen((_, response) => {
+    if (values.length === 0) response.end('file');
+    else response.writeHead(503, { 'retry-after': values.shift() }).end();
+  });
+  const read = text(streamUrl(url, { env: {}, stallMs: 20_000 }));
+  expect(await read.catch(({ message }) => message)).toBe(result);
+  expect(values).toEqual([]);
 });

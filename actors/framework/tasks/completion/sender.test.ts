@@ -12,7 +12,8 @@ import { buildSenderRequest, buildSenderVariables } from './sender.ts';
 
 const programs = mkdtempSync(join(tmpdir(), 'mesozoo-sender-'));
 symlinkSync(process.execPath, join(programs, 'node'));
-writeFileSync(join(programs, 'sleep'), '#!/bin/sh\n', { mode: 0o755 });
+for (const name of ['sed', 'date', 'expr']) symlinkSync(`/usr/bin/${name}`, join(programs, name));
+writeFileSync(join(programs, 'sleep'), '#!/bin/sh\necho $1 >&2\n', { mode: 0o755 });
 afterAll(() => rmSync(programs, { recursive: true }));
 
 const summary = {
@@ -62,4 +63,27 @@ describe.each([
       statuses.map(() => ['POST', '/x?y=[1-2]&$z', 'Basic YTpi', summary]),
     );
   });
+
+  test('obeys Retry-After, in either form, until the pauses exceed an hour', async () => {
+    const date = new Date(Date.now() + 1_000_000).toUTCString();
+    const values = ['090', '$(exit)', 'Never', date, '3000'];
+    const server = createServer((_, response) =>
+      response.writeHead(429, { 'Retry-After': values.shift() }).end(),
+    ).listen(0, '127.0.0.1');
+    onTestFinished(() => void server.close());
+    await once(server, 'listening');
+    // The server is the proxy, by a variable that only curl reads.
+    const all_proxy = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const { command, env: body } = buildSenderRequest(summary, undefined, 'key');
+    const env = {
+      PATH,
+      ...body,
+      ...buildSenderVariables('http://chat.test/', { PATH, all_proxy }),
+    };
+    const [output, pauses] = await new Promise<string[]>((resolve) =>
+      execFile('/bin/sh', ['-c', command!], { env }, (_, ...streams) => resolve(streams)),
+    );
+    expect(pauses).toMatch(/^0\n90\n2\n4\n(9\d\d|1000)\n$/);
+    expect(output).toMatch(/HTTP 429\nthe receiver asks to wait 3000 s\ngiven up\n$/);
+  }, 60_000);
 });
