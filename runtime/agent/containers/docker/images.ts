@@ -8,6 +8,7 @@ import type { ImageSpec } from '#actors/ports/containers.ts';
 import { anyText, type Checked, list, nullish, optional, record } from '#protocol/core/checks.ts';
 import { findLogin } from './credentials.ts';
 import { type Engine, EngineError, type RequestOptions } from './engine.ts';
+import { explainFailedPull } from './pull-errors.ts';
 import type { PulledImages } from './pulled-images.ts';
 
 const REGISTRY_REPLY_MS = 10_000;
@@ -52,9 +53,7 @@ export async function ensureImage(
   const { headers, advice } = await Promise.race([login, killed]);
   return pulled.recordPull(image, signal, async () => {
     await pull(engine, image, { signal, headers }).catch(({ message }: Error) => {
-      throw new EngineError(
-        `the image ${image} could not be pulled: check its name and tag; ${advice} (${message})`,
-      );
+      throw new EngineError(explainFailedPull(image, message, advice));
     });
     return engine.request(route, { signal, reply: inspectedImage });
   });
