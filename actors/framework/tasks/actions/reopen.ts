@@ -8,7 +8,11 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { Archiver } from '../history/archiver.ts';
 import { recordChanges, validateTimes } from '../model/request.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
-import { requireArrayDependencies, requireKnownDependencies } from '../store/dependencies.ts';
+import {
+  requireArrayDependencies,
+  requireKnownDependencies,
+  resolveForRerun,
+} from '../store/dependencies.ts';
 import { recordDefaults } from '../submit/admission.ts';
 import type { ChangeDeps } from './change.ts';
 import { refuseForService } from './kill.ts';
@@ -36,6 +40,7 @@ export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void
       recordDefaults(task, deps.admission.admit('reopen', task, deps.caller));
       getSubmittedTask(task).payload = payloads.get(task);
       deps.archiver.exclude(task);
+      dropLostAlternatives(deps, task);
       // A reopened array does not evaluate its dependencies again, and so not their delays either.
       const array = task.element?.array;
       if (array !== undefined && readyAtMs > (array.request.beginAtMs ?? 0))
@@ -45,6 +50,14 @@ export function reopenTask(deps: ReopenDeps, task: Task, done: () => void): void
     }
     done();
   });
+}
+
+/** The alternative that let the task run may have left the history, and the others may have failed. */
+function dropLostAlternatives({ taskStore }: ReopenDeps, task: Task): void {
+  if (!task.request.dependsOnAny) return;
+  const dependsOn = resolveForRerun(taskStore, task).map(({ dependency }) => dependency);
+  if (dependsOn.length < task.request.dependsOn.length)
+    task.request = recordChanges(task, { dependsOn });
 }
 
 /** Returns what `requireArrayDependencies` does, if the array is to be reopened too. */

@@ -80,6 +80,20 @@ describe('once a dependency has expired,', () => {
     expect(cluster.get(retry(taskId)).attempts).toBe(1);
   });
 
+  test('a task that needed only one of its dependencies is requeued', () => {
+    const [met, failed] = [submitFinishing(['']), submit()];
+    const waiting = submit({ held: true });
+    const taskId = submit({ dependsOn: [met, failed, waiting], dependsOnAny: true, held: true });
+    // A blocked dependent keeps the task from being archived.
+    submit({ dependsOn: [{ taskId, when: 'ended' }, waiting] });
+    cluster.ask('task.release', { taskId });
+    cluster.run(1000);
+    expire(met, [failed]);
+    expect(cluster.ask('task.requeue', { taskId, evenIfEnded: true }).error).toBeUndefined();
+    cluster.run(1000);
+    expect(cluster.get(taskId).attempts).toBe(2);
+  });
+
   test('one that had met none needs one of the others', () => {
     const [failed, other] = [submit(), submit()];
     const taskId = submit({ dependsOn: [failed, other], dependsOnAny: true });
