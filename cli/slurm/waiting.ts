@@ -1,12 +1,10 @@
 /** Finds out why pending jobs wait. */
 import type { WaitView } from '#protocol/tasks/task-views.ts';
 import { listProjectedPages } from '../tasks/lookup.ts';
+import { EXPLAINED_MAX } from '../tasks/wait-reasons.ts';
 import { requestTask, type SlurmContext } from './command.ts';
 import type { JobTask, JobWith } from './job.ts';
 import { LIVE } from './jobs.ts';
-
-/** Each explanation may make the master scan all agents. */
-const EXPLAINED_MAX = 100;
 
 /**
  * Fills in why pending jobs wait. The master explains the first ones; for the rest, the reason is

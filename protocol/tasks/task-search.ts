@@ -233,7 +233,7 @@ export const listRequest = z.strictObject({
     .max(FIELDS_MAX)
     .optional()
     .describe(
-      'Returns only `taskId` and these fields, such as `state`, `request.queue` or `request.labels.NAME`. `wait` adds `waitingFor`, `quotaSetting` and `dependencies` of `task.explain`, and `hasOthersAhead` for a task that waits for resources',
+      'Returns only `taskId` and these fields, such as `state`, `request.queue` or `request.labels.NAME`. `wait` adds `waitingFor`, `quotaSetting`, `tooLarge` and `dependencies` of `task.explain`, and `hasOthersAhead` for a task that waits for resources',
     ),
 });
 

@@ -317,7 +317,7 @@ export interface OutputChunk {
 export interface WaitView
   extends Pick<
     ExplainReply,
-    'waitingFor' | 'quotaSetting' | 'faults' | 'dependencies' | 'downNodes'
+    'waitingFor' | 'quotaSetting' | 'faults' | 'dependencies' | 'downNodes' | 'tooLarge'
   > {
   /** With `waitingFor: 'resources'`: whether other requests are ahead of the task. */
   readonly hasOthersAhead?: boolean;

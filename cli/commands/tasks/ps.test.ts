@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { TaskView } from '#protocol/tasks/task-views.ts';
+import type { TaskView, WaitView } from '#protocol/tasks/task-views.ts';
 import { FakeCluster, taskView } from '../../testing/fake-cluster.ts';
 
 describe('ps', () => {
@@ -151,4 +151,26 @@ describe('ps', () => {
     });
     expect(JSON.parse((await cluster.run('ps', '--json')).stdout)).toEqual([]);
   });
+});
+
+test.each<[Pick<TaskView, 'state' | 'held'>, WaitView | undefined, string]>([
+  [{ state: 'TASK_QUEUED' }, { waitingFor: 'resources' }, 'waits for resources'],
+  [
+    { state: 'TASK_QUEUED' },
+    { waitingFor: 'resources', hasOthersAhead: true },
+    'waits for its turn',
+  ],
+  [{ state: 'TASK_QUEUED' }, { waitingFor: 'resources', tooLarge: true }, 'too large to start'],
+  [{ state: 'TASK_QUEUED' }, { waitingFor: 'constraints' }, 'waits for a matching agent'],
+  [{ state: 'TASK_BLOCKED' }, undefined, 'waits for dependencies'],
+  [{ state: 'TASK_BLOCKED', held: true }, undefined, 'held'],
+])('ps says why %j waits with %j', async (task, wait, details) => {
+  const cluster = new FakeCluster();
+  cluster.replies['task.list'] = ({ fields }) => ({
+    tasks: [
+      { ...taskView({ taskId: 'a', ...task }), ...(String(fields).includes('wait') && { wait }) },
+    ],
+    more: false,
+  });
+  expect((await cluster.run('ps')).stdout.trimEnd().split('  ').at(-1)?.trim()).toBe(details);
 });

@@ -34,6 +34,7 @@ import {
 } from '../../tasks/lookup.ts';
 import { listElements, selectTasks } from '../../tasks/selector.ts';
 import { getAttemptUsage, getUsage } from '../../tasks/usage.ts';
+import { WaitReasons } from '../../tasks/wait-reasons.ts';
 
 interface PsOptions {
   readonly all?: boolean;
@@ -66,6 +67,7 @@ const FIELDS = [
   'exitCode',
   'signal',
   'memoryKill',
+  'held',
   'holdCause',
   'attempt',
   'attempts',
@@ -120,7 +122,8 @@ export function addPs(program: Command, deps: CommandDeps): void {
       'after',
       `
 TASK is the task number; every command accepts it in place of the name or id. TIME is the wall time of the last
-attempt. With -o wide, CPUS and MEM are the requested resources, and USED is the CPU time and peak memory.
+attempt. DETAILS says why a task waits, for up to 100 queued ones; "mesozoo explain TASK" says more.
+With -o wide, CPUS and MEM are the requested resources, and USED is the CPU time and peak memory.
 
 Examples:
   mesozoo ps
@@ -145,6 +148,7 @@ async function printTasks(
   const { connection, coloured } = context;
   const isWide = options.output === 'wide';
   const widths: number[] = [];
+  const waits = new WaitReasons();
   let columns: Column<TaskView>[] | undefined;
   for await (const { tasks, more } of findTasks(
     context,
@@ -153,9 +157,10 @@ async function printTasks(
     isWide ? WIDE_FIELDS : FIELDS,
   )) {
     if (tasks.length === 0) continue;
+    await waits.read(connection, tasks);
     // The head is printed before we know the owners in later batches.
     const hasUsers = more || tasks.some(({ owner }) => owner !== LOCAL_USER);
-    columns ??= listColumns(connection.ports.clock.wallMs(), { coloured, isWide, hasUsers });
+    columns ??= listColumns(connection.ports.clock.wallMs(), waits, { coloured, isWide, hasUsers });
     context.print(formatTable(columns, tasks, isWide ? undefined : MAX_WIDTH, widths));
   }
   if (columns === undefined) context.report(formatEmptyResult(words, options));
@@ -261,6 +266,7 @@ async function resolveAgentId(connection: Connection, agent: string): Promise<st
 
 function listColumns(
   nowMs: number,
+  waits: WaitReasons,
   { coloured, isWide, hasUsers }: Record<'coloured' | 'isWide' | 'hasUsers', boolean>,
 ): Column<TaskWith<(typeof WIDE_FIELDS)[number]>>[] {
   const when = (isShown: boolean, ...columns: Column<Row>[]) => (isShown ? columns : []);
@@ -277,19 +283,23 @@ function listColumns(
     { title: 'AGE', align: 'right', value: (task) => formatDuration(nowMs - task.submittedAtMs) },
     { title: 'TIME', align: 'right', value: (task) => formatWallTime(task, nowMs) },
     ...(isWide ? WIDE_COLUMNS : []),
-    { title: 'DETAILS', minWidth: 8, value: (task) => formatDetails(task, nowMs) },
+    {
+      title: 'DETAILS',
+      minWidth: 8,
+      value: (task) => formatDetails(task, nowMs, waits.describe(task)),
+    },
   ];
 }
 
-/** Why the task is held or has ended, or else an array's progress, its expected start or how it runs. */
-function formatDetails(task: Row, nowMs: number): string | undefined {
+/** Why the task is held or has ended, or else an array's progress, its wait or how it runs. */
+function formatDetails(task: Row, nowMs: number, wait?: string): string | undefined {
   if (task.holdCause !== undefined) return `held: ${holdCauseTexts[task.holdCause]}`;
   const hasDetails = task.attempt || task.array || task.expectedStartMs || isFinal(task.state);
-  if (!hasDetails) return undefined;
+  if (!hasDetails) return wait;
   const health = isFinal(task.state) ? undefined : formatHealth(task.attempt);
   const start =
     task.expectedStartMs && `starts ${formatExpectedStart(task.expectedStartMs, nowMs)}`;
-  const progress = [formatArrayProgress(task), start].filter(Boolean).join(', ');
+  const progress = [formatArrayProgress(task), wait, start].filter(Boolean).join(', ');
   if (task.state === 'TASK_RUNNING' && task.attempt?.suspendedAtMs !== undefined)
     return 'suspended';
   const running = [isRevocable(task) && 'revocable', health].filter(Boolean).join(', ');

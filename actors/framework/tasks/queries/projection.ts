@@ -67,12 +67,12 @@ function pick(source: object, names: readonly string[]): Fields {
 }
 
 function explainWait(context: ProjectionDeps, task: Task): WaitView {
-  const { waitingFor, quotaSetting, dependencies, downNodes, faults } = explainTask(
+  const { waitingFor, quotaSetting, dependencies, downNodes, faults, tooLarge } = explainTask(
     { ...context, skipQueuePosition: true },
     task,
   );
   if (waitingFor !== 'resources')
-    return { waitingFor, quotaSetting, dependencies, downNodes, faults };
+    return { waitingFor, quotaSetting, dependencies, downNodes, faults, tooLarge };
   const { id } = task.array === undefined ? task : findNextElement(task)!;
-  return { waitingFor, hasOthersAhead: context.deps.hasRequestsAhead(id) };
+  return { waitingFor, tooLarge, hasOthersAhead: context.deps.hasRequestsAhead(id) };
 }
