@@ -47,3 +47,16 @@ test.each([
     expect(stderr.includes('will revoke this join token')).toBe(isDoomed);
   },
 );
+
+test('host ls counts no observer as a vote', async () => {
+  const cluster = new FakeCluster();
+  const hosts = [host('a', [1], 1), host('b', [2], 1), host('c', [3], 1)];
+  const lines = ['participant', 'participant', 'observer'].map(
+    (role, index) => `server.${index + 1}=h:2888:3888:${role}`,
+  );
+  cluster.replies['host.list'] = () => ({ hosts, invitations: 0 });
+  cluster.replies['znode.get'] = () => ({ data: Buffer.from(lines.join('\n')) }) as never;
+  const { stdout, stderr } = await cluster.run('host', 'ls');
+  expect(stdout).toContain(' 3(observer) ');
+  expect(stderr.match(/(?<=Without )\w(?= no majority)/g)).toEqual(['a', 'b']);
+});

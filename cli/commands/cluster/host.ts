@@ -8,6 +8,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { CallRequest } from '#protocol/nats/calls.ts';
 import type { RequestOptions } from '#runtime/nats/client-connection.ts';
+import { fetchConfiguration } from '#supervisor/coords/members.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
@@ -149,16 +150,27 @@ async function printHosts(context: Context): Promise<number> {
     );
   if (context.json) context.printJson(reply);
   else {
-    context.print(formatHosts(hosts));
+    const observers = hosts.length > 1 ? await listObservers(context) : [];
+    context.print(formatHosts(hosts, observers));
     if (hosts.length <= 1)
       context.report('The cluster has one host. Add more with "mesozoo host invite".');
     if (invitations > 0) context.report(`Unused join tokens: ${invitations}`);
-    for (const warning of findHostWarnings(hosts)) context.report(warning);
+    for (const warning of findHostWarnings(hosts, observers)) context.report(warning);
   }
   return exitCodes.ok;
 }
 
-export function formatHosts(hosts: readonly HostView[]): string {
+/** The hosts are listed also if the configuration cannot be read. */
+async function listObservers({ connection }: Context): Promise<number[]> {
+  const members = await fetchConfiguration(connection).catch((error: unknown) => {
+    if (error instanceof MesozooError) return [];
+    throw error;
+  });
+  return members.filter(({ votes }) => !votes).map(({ number }) => number);
+}
+
+export function formatHosts(hosts: readonly HostView[], observers: readonly number[] = []): string {
+  const formatCoord = (coord: number) => (observers.includes(coord) ? `${coord}(observer)` : coord);
   const accounts = {
     title: 'ACCOUNTS',
     value: (host: HostView) => (host.trustAccounts ? 'trusted' : undefined),
@@ -170,7 +182,7 @@ export function formatHosts(hosts: readonly HostView[]): string {
       // `condition` is the more precise one. A supervisor's reply has it only once the leading
       // master has added it.
       { title: 'STATE', value: ({ state, condition }) => condition ?? state },
-      { title: 'COORDS', value: ({ coords }) => coords.join(',') || undefined },
+      { title: 'COORDS', value: ({ coords }) => coords.map(formatCoord).join(',') || undefined },
       { title: 'MASTERS', align: 'right', value: ({ masters }) => masters || undefined },
       ...listResourceColumns(hosts),
       { title: 'TASKS', align: 'right', value: ({ tasks }) => tasks },
@@ -189,15 +201,20 @@ export function formatHosts(hosts: readonly HostView[]): string {
  * Warns about hosts that cannot leave and, once coords or masters are spread over several hosts,
  * about single points of failure.
  */
-export function findHostWarnings(hosts: readonly HostView[]): string[] {
+export function findHostWarnings(
+  hosts: readonly HostView[],
+  observers: readonly number[] = [],
+): string[] {
+  const countVotes = ({ coords }: HostView) =>
+    coords.filter((coord) => !observers.includes(coord)).length;
   const sum = (of: (host: HostView) => number) =>
     hosts.reduce((total, host) => total + of(host), 0);
-  const [coords, masters] = [sum((each) => each.coords.length), sum((each) => each.masters)];
+  const [votes, masters] = [sum(countVotes), sum((each) => each.masters)];
   const isSpread = sum((each) => Math.min(1, each.coords.length + each.masters)) > 1;
   return hosts.flatMap((host) => {
     const { name, problem } = host;
     const lost =
-      2 * host.coords.length >= coords
+      2 * countVotes(host) >= votes
         ? 'no majority of coords is left; three hosts with --coord tolerate the loss of any one'
         : host.masters === masters && 'no master is left: mesozoo host invite --master';
     return [
