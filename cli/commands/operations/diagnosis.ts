@@ -4,6 +4,7 @@ import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { formatHealth } from '#protocol/cluster/health.ts';
 import { formatProblem, isMuted } from '#protocol/cluster/problems.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { MEMBERSHIP_FILE, readMembership } from '#runtime/auth/membership.ts';
 import { findMembership } from '#runtime/nats/user-connection.ts';
 import { version } from '#runtime/process/version.ts';
@@ -41,6 +42,7 @@ const TIMEOUT_MS = 10_000;
  * and report the silence as a finding.
  */
 const LOGIN_TIMEOUT_MS = 15_000;
+const REFUSALS: readonly string[] = ['AUTH_FAILED', 'NOT_ALLOWED'];
 
 export interface ClusterReport extends AssessedStatus {
   /** Undefined if the user may not query them. */
@@ -76,6 +78,7 @@ export async function diagnose(
       ? readMembership(data.resolve(MEMBERSHIP_FILE))
       : await findMembership(address);
   let report: ClusterReport | undefined;
+  let isRefused = false;
   async function* connectAndCheck(): Verdicts {
     if (membership !== undefined) {
       yield* checkAgent(data, membership);
@@ -92,9 +95,12 @@ export async function diagnose(
       if (natsUrl === undefined || findChildren(data).length === 0) return;
       target = { ...readClientAddress(data, natsUrl), cluster: address.cluster };
     }
-    const connection = await platform.connect(target, undefined, {
-      loginTimeoutMs: LOGIN_TIMEOUT_MS,
-    });
+    const connection = await platform
+      .connect(target, undefined, { loginTimeoutMs: LOGIN_TIMEOUT_MS })
+      .catch((cause: unknown) => {
+        isRefused = cause instanceof MesozooError && REFUSALS.includes(cause.code);
+        throw cause;
+      });
     try {
       const [status, processes] = await Promise.all([
         readHealth(connection, TIMEOUT_MS),
@@ -115,16 +121,16 @@ export async function diagnose(
   const hasExternalNats = nats.some(({ level }) => level === 'ok');
   const cluster = await collectFindings({ cluster: connectAndCheck() });
   const hasListedDisks = report?.state?.problems.some(({ code }) => code === 'DISK_FILLING');
-  const findings = [
-    // On an agent-only host, another account than the supervisor's sees no data directory. The
-    // host's checks would then report the running supervisor's ports as taken, so we skip them.
-    ...(membership && !data.exists()
+  // Another account than the supervisor's sees no data directory, and would find the ports of the
+  // running cluster taken. On an agent-only host, we skip all checks of the host for it.
+  const asksAboutPorts = portOffset !== undefined || command.opts().data !== undefined;
+  const isClient = (report !== undefined || isRefused) && !data.exists() && !asksAboutPorts;
+  const host =
+    membership && !data.exists()
       ? []
-      : await checkHost(data, portOffset, hasExternalNats, hasListedDisks)),
-    ...nats,
-    ...cluster,
-  ];
-  return { data, findings, report };
+      : await checkHost(data, portOffset, hasExternalNats, hasListedDisks);
+  const ofHost = host.filter(({ check }) => !(isClient && check === 'ports'));
+  return { data, findings: [...ofHost, ...nats, ...cluster], report };
 }
 
 /** Leaves out `checkedHost`, for which the check `cgroups` has the remedy. */

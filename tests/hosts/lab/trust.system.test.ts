@@ -124,6 +124,7 @@ test('a withdrawal ends connections and logins for good, and commands say how to
   expect(inJob).toMatch(advice);
   expect(inJob).not.toContain('4222');
   for (const account of ['root', 'ada'] as const) await desk.runOk('mesozoo doctor', account);
+  await head.runOk('mesozoo doctor', 'ada');
 
   const grant = 'mesozoo host invite --host desk --trust-accounts';
   expect(await fail(head, grant, 'ada')).toContain('not an operator');
