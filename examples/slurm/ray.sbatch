@@ -3,6 +3,7 @@
 #SBATCH --job-name=ray --output=ray.out --time=10
 #SBATCH --nodes=2 --tasks-per-node=1 --cpus-per-task=1
 set -e
+# Ray's head asks cloud metadata addresses at its start, also without usage statistics.
 export RAY_USAGE_STATS_ENABLED=0
 # Ray's nodes and clients need a common token. The steps inherit this one.
 export RAY_AUTH_MODE=token RAY_AUTH_TOKEN=$(python -c 'import secrets; print(secrets.token_hex())')

@@ -13,7 +13,12 @@ const install = (name: string) =>
     ? ensurePythonTools()
     : ensureVirtualenv(name, join(import.meta.dirname, `${name}.txt`));
 
-beforeEach(() => {
+beforeEach(async () => {
+  // Ray asks cloud metadata addresses, so no tool starts on a host with a route out.
+  for (const host of hosts) {
+    expect(await host.runOk('ip -o route')).toMatch(/^10\.19\.0\.0\/24 dev eth0 [^\n]*\n?$/);
+    expect(await host.runOk('ip -6 route show default')).toBe('');
+  }
   onTestFailed(async () =>
     console.log(await run('sacct; tail -n 40 *.out runinfo/*/submit_scripts/*err; scancel --me')),
   );
