@@ -1,8 +1,8 @@
 /** Entry point of `mesozoo COMMAND`, loaded by the launcher. */
 
+import { raiseAddressTimeout } from '#runtime/basics/address-timeout.ts';
 import { isHostStopping } from '#runtime/basics/host-state.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
-import { raiseAddressTimeout } from '#runtime/net/address-timeout.ts';
 import type { Interrupt, Platform } from './core/context.ts';
 import { openPipedInput } from './core/input-source.ts';
 import { exitOnOutputError } from './core/output-errors.ts';

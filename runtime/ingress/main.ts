@@ -20,7 +20,7 @@ import {
   type RoutingTable,
   SETTINGS_VARIABLE,
 } from '#protocol/services/ingress.ts';
-import { raiseAddressTimeout } from '../net/address-timeout.ts';
+import { raiseAddressTimeout } from '../basics/address-timeout.ts';
 import { Caddy } from './caddy.ts';
 import {
   buildCaddyConfig,

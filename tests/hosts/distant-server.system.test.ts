@@ -14,7 +14,7 @@ test('a download reaches a distant server with two addresses', { timeout: 180_00
   writeFileSync(near.path('/home/hosts'), `${far.address} far\n2001:db8::1 far\n`);
   await near.runOk('mount --bind hosts /etc/hosts');
   await far.runOk(
-    `${node("http.createServer((_, response) => response.end('file')).listen(80)")} &>/dev/null &
+    `${node("http.createServer((_, response) => response.end('file')).listen(80)")} >/dev/null 2>&1 &
     until ss -ltn | grep -q :80; do sleep 0.2; done`,
   );
   const path = resolve(import.meta.dirname, '../../runtime/net/http/download.ts');

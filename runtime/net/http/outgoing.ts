@@ -5,7 +5,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import type { SecureContext } from 'node:tls';
 import { findProxy } from '#protocol/core/http-proxy.ts';
-import { raiseAddressTimeout } from '../address-timeout.ts';
+import { raiseAddressTimeout } from '../../basics/address-timeout.ts';
 
 /** Created at the first HTTPS request, and kept, because it takes tens of milliseconds. */
 let secureContext: SecureContext | undefined;

@@ -6,9 +6,9 @@ import { createInterface } from 'node:readline';
 import { aborted } from 'node:util';
 import type { ImageSpec } from '#actors/ports/containers.ts';
 import { anyText, type Checked, list, nullish, optional, record } from '#protocol/core/checks.ts';
+import { explainFailedPull } from '../pull-errors.ts';
 import { findLogin } from './credentials.ts';
 import { type Engine, EngineError, type RequestOptions } from './engine.ts';
-import { explainFailedPull } from './pull-errors.ts';
 import type { PulledImages } from './pulled-images.ts';
 
 const REGISTRY_REPLY_MS = 10_000;
