@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { explainFailedPull } from './pull-errors.ts';
+import { explainFailedPull } from './images.ts';
 
 const GET = 'Get "https://registry.example/v2/"';
 
