@@ -1,5 +1,6 @@
 /** Entry point of `mesozoo COMMAND`, loaded by the launcher. */
 
+import { raiseAddressTimeout } from '#runtime/basics/address-timeout.ts';
 import { isHostStopping } from '#runtime/basics/host-state.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
 import type { Interrupt, Platform } from './core/context.ts';
@@ -75,6 +76,7 @@ const clusterCommands: CommandTable = {
   leave: async () => (await import('./commands/cluster/leave.ts')).addLeave,
 };
 
+raiseAddressTimeout();
 // No top-level await: the bundle is CommonJS.
 void runCommandLine(process.argv.slice(2), platform, clusterCommands).then((exitCode) => {
   // A command may have printed an error, and gone on.

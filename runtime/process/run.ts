@@ -11,6 +11,7 @@ import { IdentityGuard } from '#actors/shared/identity-guard.ts';
 import { formatLocation } from '#protocol/cluster/duplicates.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { checkPayloadLimit } from '#protocol/nats/payload-sizes.ts';
+import { raiseAddressTimeout } from '../basics/address-timeout.ts';
 import { systemClock } from '../basics/clock.ts';
 import { raisePriority } from '../basics/cpu-priority.ts';
 import { createLogger, type ProcessLogger } from '../basics/log.ts';
@@ -52,6 +53,7 @@ export interface ProcessOptions<Kind extends ProcessKind, P extends HostedPorts>
 export async function runProcess<Kind extends ProcessKind, P extends HostedPorts>(
   options: ProcessOptions<Kind, P>,
 ): Promise<void> {
+  raiseAddressTimeout();
   let config: ProcessConfig<Kind>;
   try {
     config = readConfig(options.kind, process.argv.slice(2), process.env);
