@@ -135,6 +135,10 @@ const table = {
     packages: { 'chromium-headless-shell': () => findBrowser() !== undefined },
   },
   certutil: { suites: ['tests/hosts/tls.'], packages: { ...jdk, 'libnss3-tools': 'certutil' } },
+  linters: {
+    suites: ['tests/architecture/languages.'],
+    packages: { ...jdk, shellcheck: 'shellcheck' },
+  },
   bubblewrap: { suites: ['tests/workloads/training/own-job.'], packages: { bubblewrap: 'bwrap' } },
   Docker: {
     suites: [...COMPOSE_SUITES, 'tests/executors/', 'tests/services/images/'],
@@ -438,7 +442,7 @@ const table = {
     download: ['nats-py and cloudpickle from PyPI', ensurePythonModule],
   },
   Jupyter: {
-    suites: ['tests/python/', 'tests/hosts/lab/python/'],
+    suites: ['tests/python/', 'tests/hosts/lab/python/', 'tests/architecture/languages.'],
     packages: { 'python3-venv': '/usr/lib/python3*/ensurepip' },
     download: ['Jupyter, matplotlib, mypy and pyright from PyPI', ensureNotebookPackages],
   },

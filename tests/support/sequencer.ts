@@ -19,6 +19,7 @@ const LONG_FILES = [
   'tests/operations/upgrade/drill.',
   'tests/services/stack/stop.',
   'tests/hosts/lab/trust.',
+  'tests/operations/installation.',
   'tests/workloads/hadoop/word-count.',
   'tests/services/images/engines/engines.',
   'tests/existing-nats/orders.',
