@@ -17,10 +17,11 @@ export async function printEvents(
   const listener = new InspectionListener({
     ...ports,
     cluster,
-    subject:
+    subjects: [
       kind !== undefined && id !== undefined
         ? subjects.inspect(kind, id)
         : subjects.inspectAll(kind),
+    ],
     onEvent: (event) => {
       if (context.json) {
         context.printJson(event, 'line');

@@ -10,6 +10,14 @@ const BACKOFF_MAX_MS = 10_000;
 /** A process that has run this long counts as stable, and its backoff is reset. */
 const STABLE_AFTER_MS = 30_000;
 
+export interface ProcessExit {
+  /** The name under which the process ran, such as a master's id. */
+  readonly process: string;
+  /** For example `SIGKILL` or `exit code 70`. */
+  readonly cause: string;
+  readonly atMs: number;
+}
+
 export interface ChildContext {
   /**
    * The latest restart delay; 0 if the process has not exited unexpectedly since it was last
@@ -18,6 +26,8 @@ export interface ChildContext {
   readonly backoffMs: number;
   /** The grace period of the stop in progress. */
   readonly graceMs: number;
+  /** The web UI reads it through the inspection. */
+  readonly lastExit?: ProcessExit;
 }
 
 export type ChildEvent =
@@ -27,7 +37,7 @@ export type ChildEvent =
    * The process has exited, or could not be spawned. `isFatal`: a restart would fail in the same
    * way.
    */
-  | { readonly type: 'EXITED'; readonly isFatal: boolean }
+  | { readonly type: 'EXITED'; readonly isFatal: boolean; readonly exit: ProcessExit }
   | { readonly type: 'REMOVED' };
 
 export const childMachine = setup({
@@ -43,6 +53,7 @@ export const childMachine = setup({
       backoffMs: ({ context }) =>
         Math.min(Math.max(2 * context.backoffMs, BACKOFF_FIRST_MS), BACKOFF_MAX_MS),
     }),
+    recordExit: assign({ lastExit: ({ event }) => ('exit' in event ? event.exit : undefined) }),
     resetBackoff: assign({ backoffMs: 0 }),
   },
   guards: { isFatal: ({ event }) => event.type === 'EXITED' && event.isFatal },
@@ -69,8 +80,8 @@ export const childMachine = setup({
         START_REQUESTED: {},
         STOP_REQUESTED: { target: 'stopping', actions: ['setGracePeriod', 'sendStopSignal'] },
         EXITED: [
-          { guard: 'isFatal', target: 'failed', actions: 'increaseBackoff' },
-          { target: 'backingOff', actions: 'increaseBackoff' },
+          { guard: 'isFatal', target: 'failed', actions: ['recordExit', 'increaseBackoff'] },
+          { target: 'backingOff', actions: ['recordExit', 'increaseBackoff'] },
         ],
       },
     },
@@ -86,7 +97,11 @@ export const childMachine = setup({
         terminating: { after: { gracePeriod: { target: 'killing', actions: 'sendKillSignal' } } },
         killing: {},
       },
-      on: { START_REQUESTED: {}, STOP_REQUESTED: { actions: 'sendStopSignal' }, EXITED: 'stopped' },
+      on: {
+        START_REQUESTED: {},
+        STOP_REQUESTED: { actions: 'sendStopSignal' },
+        EXITED: { target: 'stopped', actions: 'recordExit' },
+      },
     },
     /** The process is no longer part of the cluster, for example after `mesozoo coord remove`. */
     removed: { type: 'final' },

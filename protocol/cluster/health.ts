@@ -66,7 +66,7 @@ export interface HealthInput {
   readonly state: Pick<ClusterState, 'problems'> | undefined;
 }
 
-const ROLES_WITHOUT_VOTE = ['recovering', 'catchingUp', 'observing'];
+export const ROLES_WITHOUT_VOTE = ['recovering', 'catchingUp', 'observing'];
 const COORD_CODES: readonly ProblemCode[] = ['COORD_FAILED', 'COORD_WARNING'];
 
 export function assessHealth(input: HealthInput): Health {
@@ -202,7 +202,7 @@ export function listSilentCoords(coords: readonly CoordReport[]): number[] {
 }
 
 /** The most advanced coord knows best: another may have missed a reconfiguration. */
-function findMembership(
+export function findMembership(
   coords: readonly CoordReport[],
 ): Pick<CoordReport, 'members' | 'observers'> {
   const informed = coords.filter(({ members }) => members.length > 0);

@@ -33,6 +33,7 @@ import { STATELY_INSPECT_VERSION } from './events.ts';
 const RENEW_MS = 1000;
 /** A process counts as dead after this many unanswered renewals. A busy process may answer late. */
 const MISSED_MAX = 3;
+export const SILENT_AFTER_MS = MISSED_MAX * RENEW_MS;
 /**
  * The event type of the snapshots that the listener synthesizes for the actors of a dead process.
  */
@@ -52,8 +53,8 @@ export interface ListenerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly cluster: string;
-  /** The subject to subscribe to. Defaults to all inspection events. */
-  readonly subject?: string;
+  /** The subjects to subscribe to. Defaults to all inspection events. */
+  readonly subjects?: readonly string[];
   onEvent(event: InspectionEvent): void;
   /** Called whenever the current error changes, with undefined when it clears. */
   onErrorChange(message: string | undefined): void;
@@ -92,8 +93,8 @@ export class InspectionListener {
     this.subjects = createSubjects(cluster);
     this.inbox = `${hostWritableInbox(transport.inbox, ANY_HOST)}.inspect-${Buffer.from(random.bytes(6)).toString('hex')}`;
     this.subscriptions = [
-      transport.subscribe(options.subject ?? this.subjects.inspectAll(), (delivery) =>
-        this.handleEvent(delivery),
+      ...(options.subjects ?? [this.subjects.inspectAll()]).map((subject) =>
+        transport.subscribe(subject, (delivery) => this.handleEvent(delivery)),
       ),
       transport.subscribe(this.inbox, ({ payload, status }) => {
         // A message with a status comes from NATS itself ("no responders"). `renew` reports that
@@ -133,10 +134,11 @@ export class InspectionListener {
     for (const subscription of this.subscriptions) subscription.unsubscribe();
   }
 
-  private requestLease(targets: InspectStartInput): void {
+  private requestLease(targets: InspectStartInput, wantsReplies = true): void {
     const { transport } = this.options;
     const request = { ...targets, lease: this.leases.get(toTargetKey(targets)) };
-    transport.publish(this.subjects.inspectStart(), encode(request, 'json'), { reply: this.inbox });
+    const options = wantsReplies ? { reply: this.inbox } : {};
+    transport.publish(this.subjects.inspectStart(), encode(request, 'json'), options);
   }
 
   private renew(): void {
@@ -148,7 +150,8 @@ export class InspectionListener {
       process.missed += 1;
       if (process.missed > MISSED_MAX) this.handleDeadProcess(name, process);
     }
-    for (const each of this.targets) this.requestLease(each);
+    // Every process of the cluster replies, and one reply is enough as its heartbeat.
+    for (const [index, each] of this.targets.entries()) this.requestLease(each, index === 0);
   }
 
   private handleReply(payload: Uint8Array): void {

@@ -28,6 +28,8 @@ export interface ChildSpec {
   readonly name: string;
   /** Called at every start, because the first start has other arguments than a restart. */
   command(): readonly string[];
+  /** The name of the current process, if it differs from `name`. */
+  getProcessName?(): string | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The path of the log file, which receives stdout and stderr. */
   readonly log: string;
@@ -181,6 +183,11 @@ export class Child {
     this.lifecycle.send({
       type: 'EXITED',
       isFatal: code !== undefined && fatalExitCodes.has(code),
+      exit: {
+        process: this.spec.getProcessName?.() ?? this.name,
+        cause: this.lifecycle.matches('stopping') ? 'stopped by its supervisor' : status,
+        atMs: systemClock.wallMs(),
+      },
     });
     this.events.onProcessEnded?.();
     if (this.lifecycle.matches('stopped')) {

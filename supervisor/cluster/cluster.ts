@@ -107,8 +107,9 @@ export class Cluster {
     const log = this.options.data.logPath(name);
     const onChange = () => this.events.onChange(this.listRunning());
     const onProcessEnded = () => kind === 'master' && this.reportAbandonedSession(name);
+    const getProcessName = () => this.processNamesByChild.get(name);
     const child = new Child(
-      { name, command: () => [...command(), ...(prepare?.(name) ?? [])], env, log },
+      { name, command: () => [...command(), ...(prepare?.(name) ?? [])], getProcessName, env, log },
       { onExit: this.events.onExit, onChange, onProcessEnded },
       this.options.inspection,
     );

@@ -22,6 +22,7 @@ import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { listHttpPorts } from '#supervisor/config/http-ports.ts';
 import { firstPorts, type MemberPorts } from '#supervisor/config/member-ports.ts';
 import { readZooCfgFile } from '#supervisor/config/zoo-cfg-file.ts';
+import { SupervisorInspection } from '#supervisor/core/inspection.ts';
 import { readLocalLogin } from '#supervisor/logins/login-files.ts';
 import { LoginManager } from '#supervisor/logins/login-manager.ts';
 import { closeSession } from '#supervisor/nats/close-session.ts';
@@ -119,6 +120,8 @@ export async function startCluster(
      * leader is replaced after its timeout, as under Compose, so a test can observe the gap.
      */
     closesSessions?: boolean;
+    /** Publishes the statecharts of the supervised processes, as `npm start` does. */
+    inspectsChildren?: boolean;
   } = {},
 ): Promise<TestCluster> {
   const { coords = 3, masters = 2, agents = 3, executor = 'process', env = {} } = options;
@@ -138,6 +141,7 @@ export async function startCluster(
   const relayCount = options.relays === 'masters' ? masters : options.relays ? coords : 0;
   const relays = await Promise.all(Array.from({ length: relayCount }, () => Relay.start(natsPort)));
   const deaths: ChildExit[] = [];
+  const inspection = options.inspectsChildren ? new SupervisorInspection() : undefined;
   const createCluster = () =>
     new Cluster(
       {
@@ -150,6 +154,7 @@ export async function startCluster(
         taskPorts: options.taskPorts,
         record: data.openCluster(coords),
         nats: { server },
+        inspection,
         getExtraArguments: (kind, port) => {
           if (kind === 'master' && options.relays === 'masters')
             return [
@@ -212,6 +217,7 @@ export async function startCluster(
     name: 'test',
     log: createLogger({ level: 'silent', fields: {} }),
   });
+  inspection?.attach(observerConnection.transport, undefined);
   const observer = new ClusterObserver(observerConnection.transport, 'mz');
   const tree = logins && openTreeSession(observerConnection.transport, secrets.system);
   if (tree !== undefined) logins?.follow(tree);
@@ -313,6 +319,7 @@ export async function startCluster(
       await Promise.all(connections.map((connection) => connection.close()));
       logins?.close();
       tree?.client.close();
+      inspection?.detach();
       await observerConnection.close();
       await stopProcesses();
     },

@@ -45,8 +45,8 @@ export async function* layOut(
 
 export type Detail = 'auto' | 'full' | 'brief';
 
-/** Text is unreadable below this scale. */
-const readableScale = 0.62;
+/** At this scale a state's name has 11 px. */
+export const readableScale = 0.85;
 
 /**
  * Picks the variant that can be drawn largest. `auto` omits details only if they would be

@@ -42,7 +42,7 @@ export function Help(): VNode {
         )}
       </div>
       <p class="help-mouse">
-        In a chart the wheel zooms and dragging pans; a double click fits it to the view. Shift-clicking an
+        In a chart the wheel or a pinch zooms and dragging pans; a double click fits it to the view. Shift-clicking an
         actor opens it beside the others.
       </p>
     </dialog>

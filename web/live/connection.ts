@@ -32,6 +32,8 @@ export interface Connection {
   watch(sessionIds: readonly string[]): void;
   /** Skips the backoff delay. */
   retryNow(): void;
+  /** Replaces the socket, even if it is open. */
+  reconnect(): void;
 }
 
 export function connectLive(deps: ConnectionDeps): Connection {
@@ -81,6 +83,10 @@ export function connectLive(deps: ConnectionDeps): Connection {
     watch,
     retryNow() {
       if (socket === undefined) open();
+    },
+    reconnect() {
+      socket?.close();
+      open();
     },
   };
 }

@@ -4,9 +4,13 @@ import type { SocketTarget } from '../model/relay-protocol.ts';
 export interface Embedder {
   /** Returns the socket address of the connected master. */
   getTarget(): SocketTarget;
-  /** Reports which charts are open. */
-  opened(sessionIds: readonly string[]): void;
+  /** The embedder's URL holds the inspector's hash. It sends `hashchange` when that changes. */
+  getHash(): string;
+  setHash(hash: string, options: { replace: boolean }): void;
 }
+
+/** The event that the embedder sends when it has connected to a master anew. */
+export const reconnectEvent = 'reconnect';
 
 /** Undefined under `mesozoo inspect --serve`. */
 export const embedder = (globalThis.frameElement as { embedder?: Embedder } | null)?.embedder;

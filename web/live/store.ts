@@ -12,9 +12,8 @@ import {
   watchedMax,
 } from '../model/inspector-protocol.ts';
 import { findAdjacentStep, MergedSteps } from '../model/merged-steps.ts';
-import { formatOpenCharts, parseOpenCharts } from '../model/url-hash.ts';
 import { type Connection, type ConnectionState, connectLive } from './connection.ts';
-import { embedder } from './embedder.ts';
+import { embedder, reconnectEvent } from './embedder.ts';
 
 export const history = new History();
 /** Incremented when the history changes, at most once per frame. */
@@ -31,7 +30,7 @@ export const dropped = signal(0);
 /** The displayed moment; undefined means live. */
 export const moment = signal<Moment | undefined>(undefined);
 /** Session ids of the open charts. */
-export const open = signal<readonly string[]>(parseOpenCharts(location.hash));
+export const open = signal<readonly string[]>([]);
 export const filter = signal('');
 /** The keyboard cursor in the actor list. */
 export const cursor = signal<string | undefined>(undefined);
@@ -63,6 +62,10 @@ export function getOpenSteps(): readonly Step[] {
   return merged.merge(history, open.value);
 }
 
+/** Returns the steps through which the user moves: those of the open charts, or else all. */
+export const getSteps = (): readonly Step[] =>
+  open.value.length === 0 ? history.steps : getOpenSteps();
+
 let live: Connection | undefined;
 
 export function start(): void {
@@ -81,15 +84,8 @@ export function start(): void {
     watched: () => open.value,
   });
   effect(() => live?.watch(open.value));
-  effect(() => {
-    const hash = formatOpenCharts(open.value);
-    if (hash !== location.hash)
-      globalThis.history.replaceState(null, '', hash || location.pathname);
-    embedder?.opened(open.value);
-  });
-  addEventListener('hashchange', () => {
-    open.value = parseOpenCharts(location.hash);
-  });
+  // The socket to a stalled master stays open, and would show its last states as live.
+  addEventListener(reconnectEvent, () => live?.reconnect());
   setInterval(() => {
     second.value += 1;
   }, 1000);
@@ -162,7 +158,7 @@ export function goTo(step: Step): void {
 }
 
 export function goToTime(at: number): void {
-  moment.value = { at, number: Number.POSITIVE_INFINITY };
+  moment.value = { at: Math.round(at), number: Number.POSITIVE_INFINITY };
 }
 
 export function togglePause(): void {
@@ -176,8 +172,7 @@ export function togglePause(): void {
  * live after the last step.
  */
 export function stepBy(direction: -1 | 1): void {
-  const steps = open.value.length === 0 ? history.steps : getOpenSteps();
-  const step = findAdjacentStep(steps, moment.value, direction);
+  const step = findAdjacentStep(getSteps(), moment.value, direction);
   if (step === undefined) {
     if (direction === 1) goLive();
     return;

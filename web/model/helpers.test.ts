@@ -12,14 +12,14 @@ import {
 import { History } from './history.ts';
 import { formatStateValue, getActivePaths } from './state-value.ts';
 import { countPerBucket, getTicks, shiftRangeTo } from './timeline.ts';
-import { formatOpenCharts, parseOpenCharts } from './url-hash.ts';
+import { formatHash, parseMoment, parseOpenCharts } from './url-hash.ts';
 
 describe('the URL hash', () => {
   test('round-trips any session ids', () => {
     const id = fc.string({ minLength: 1, unit: 'grapheme' });
     fc.assert(
       fc.property(fc.uniqueArray(id, { maxLength: 5 }), (open) => {
-        expect(parseOpenCharts(formatOpenCharts(open))).toEqual(open);
+        expect(parseOpenCharts(formatHash(open))).toEqual(open);
       }),
     );
   });
@@ -33,9 +33,20 @@ describe('the URL hash', () => {
   ])('%s', (hash, open) => {
     expect(parseOpenCharts(hash)).toEqual(open);
   });
+  test.each([
+    ['#open=a.b&at=1700000000000', { at: 1_700_000_000_000 }],
+    ['#open=a.b&at=17.2', { at: 17, steps: 2 }],
+    ['#open=a.b&at=17.0', undefined],
+    ['#open=a.b&at=-1', undefined],
+    ['#open=a.b&at=99999999999999999999', undefined],
+    ['#open=a.b', undefined],
+  ])('the moment of %s', (hash, moment) => {
+    expect(parseMoment(hash)).toEqual(moment);
+    if (moment) expect(formatHash(['a.b'], moment)).toBe(hash);
+  });
   test('truncates to the watch limit', () => {
     const many = Array.from({ length: 65 }, (_, index) => `task.t${index}`);
-    expect(parseOpenCharts(formatOpenCharts(many))).toEqual(many.slice(0, 64));
+    expect(parseOpenCharts(formatHash(many))).toEqual(many.slice(0, 64));
   });
 });
 

@@ -142,6 +142,11 @@ export class History {
       return;
     }
     if (isReplayed) return;
+    // Each server reports a silent process under ids of its own, so after a change of server such
+    // a report can arrive behind the steps that followed it.
+    const newest = this.actors.get(event.sessionId)?.steps.at(-1);
+    const isLate = this.replayedUpTo.size > 0 && at < (newest?.at ?? at);
+    if (isLate && event.type === '@xstate.snapshot' && event.snapshot.status === 'stopped') return;
     const actor = this.getOrCreateActor(event.sessionId);
     const waiting = this.pending.get(event.sessionId);
     if (event.type === '@xstate.event') {

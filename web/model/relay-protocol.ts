@@ -22,7 +22,7 @@ export interface SocketTarget {
   readonly handshake?: Handshake;
 }
 
-/** The only request that a master answers itself, even as a standby. The reply is a Session. */
+/** A master answers this request itself, even as a standby. The reply is a Session. */
 export const sessionRequest = 'page.session';
 
 export interface Session {

@@ -1,4 +1,7 @@
-/** Stores the open charts in the URL hash, so that a reload or a shared link restores them. */
+/**
+ * Stores the open charts and the displayed moment in the URL hash, so that a reload, Back or a
+ * shared link restores them.
+ */
 import { watchedMax } from './inspector-protocol.ts';
 
 /** Returns at most as many session ids as the server will watch. */
@@ -12,10 +15,27 @@ export function parseOpenCharts(hash: string): readonly string[] {
   return [...new Set(sessionIds)].slice(0, watchedMax);
 }
 
-export function formatOpenCharts(open: readonly string[]): string {
-  return open.length === 0
-    ? ''
-    : `#open=${open.map((id) => encodeURIComponent(encodeURIComponent(id))).join(',')}`;
+/** Arrival numbers differ between pages, so a step is addressed by its place in its millisecond. */
+export interface MomentAddress {
+  readonly at: number;
+  /** How many of the open charts' steps in that millisecond have happened. Default: all. */
+  readonly steps?: number | undefined;
+}
+
+/** Reads `at=MILLISECONDS` or `at=MILLISECONDS.STEPS`. Undefined means live. */
+export function parseMoment(hash: string): MomentAddress | undefined {
+  const text = new URLSearchParams(hash.replace(/^#/, '')).get('at') ?? '';
+  const [, at, steps] = /^(\d{1,15})(?:\.([1-9]\d{0,5}))?$/.exec(text) ?? [];
+  return at === undefined
+    ? undefined
+    : { at: Number(at), steps: steps ? Number(steps) : undefined };
+}
+
+export function formatHash(open: readonly string[], moment?: MomentAddress): string {
+  const ids = open.map((id) => encodeURIComponent(encodeURIComponent(id))).join(',');
+  const at = moment && `at=${moment.at}${moment.steps ? `.${moment.steps}` : ''}`;
+  const query = [ids && `open=${ids}`, at].filter(Boolean).join('&');
+  return query && `#${query}`;
 }
 
 /** Ids may contain commas and percent signs, so each is encoded twice. */

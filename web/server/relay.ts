@@ -7,16 +7,18 @@ import { z } from 'zod';
 import type { Clock, Timer } from '../../actors/ports/actor.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
+import { type QuorumView, quorumRequest } from '../model/quorum-view.ts';
 import { closeCodes, type Session, sessionRequest } from '../model/relay-protocol.ts';
 import { type Principal, parseJson } from './authentication.ts';
 import { createSubjectResolver } from './relayed-endpoints.ts';
-import { type RequestClient, serializeError } from './request-client.ts';
+import { NO_NATS_MESSAGE, type RequestClient, serializeError } from './request-client.ts';
 
 export interface RelayDeps {
   readonly socket: WebSocket;
   readonly principal: Principal;
   readonly requests: RequestClient;
   readonly session: () => Promise<Session>;
+  readonly quorum: () => Promise<QuorumView | undefined>;
   readonly clock: Clock;
   readonly cluster: string;
 }
@@ -80,6 +82,10 @@ export class Relay {
     timeoutMs,
   }: z.output<typeof relayRequest>): Promise<string> {
     if (endpoint === sessionRequest) return JSON.stringify(await this.deps.session());
+    if (endpoint === quorumRequest) {
+      const view = await this.deps.quorum();
+      return view ? JSON.stringify(view) : serializeError('UNAVAILABLE', NO_NATS_MESSAGE);
+    }
     const subject = this.resolveSubject(endpoint);
     if (subject === undefined)
       return serializeError('BAD_REQUEST', `endpoint "${endpoint}" is not available to the web UI`);

@@ -22,6 +22,7 @@ export interface RequestClientDeps {
 }
 
 const TIMEOUT_MS = 3_000;
+export const NO_NATS_MESSAGE = 'this master is not connected to NATS';
 
 export class RequestClient {
   private readonly deps: RequestClientDeps;
@@ -37,7 +38,7 @@ export class RequestClient {
    */
   send(subject: string, body: object, timeoutMs: number, from = 'web-ui'): Promise<string> {
     if (!this.deps.transport.isConnected())
-      return Promise.resolve(serializeError('UNAVAILABLE', 'this master is not connected to NATS'));
+      return Promise.resolve(serializeError('UNAVAILABLE', NO_NATS_MESSAGE));
     const host = parseSubjectHost(subject);
     return new Promise((resolve) => {
       const call = this.requests.openUndecoded((reply) => resolve(toText(reply, host)), {

@@ -18,12 +18,15 @@ import { createSubjects } from '../../protocol/nats/subjects.ts';
 import { validateHostAndOrigin } from '../../runtime/net/http/guard.ts';
 import { getTcpEnds } from '../../runtime/net/tcp-ends.ts';
 import { rejectedCode } from '../model/inspector-protocol.ts';
+import { HISTORY_MS } from '../model/quorum-view.ts';
 import { livePath, relayPath, type Session, sandboxPath } from '../model/relay-protocol.ts';
 import { authenticate, type HttpHandler, type Principal } from './authentication.ts';
 import { browserBundles } from './bundles.ts';
 import { buildHeaders, type ServedFile, StaticFiles } from './files.ts';
 import { EventHub, type EventHubOptions } from './inspector/event-hub.ts';
+import { Lingering } from './lingering.ts';
 import { MasterDirectory } from './master-directory.ts';
+import { QuorumRecorder } from './quorum/recorder.ts';
 import { rejectUpgrade } from './reject-upgrade.ts';
 import { Relay } from './relay.ts';
 import { RequestClient } from './request-client.ts';
@@ -47,6 +50,8 @@ export interface Upgrade {
 
 /** How often the permission of a statechart viewer is checked again. */
 const RECHECK_MS = 5_000;
+/** The statecharts' events outlast their last viewer, for a reload or a copied link. */
+const CHARTS_LINGER_MS = 5 * 60_000;
 const UNAUTHENTICATED_MAX = 32;
 /** WebSocket's own close code. The browser then tries the next master. */
 const TRY_AGAIN_LATER = 1013;
@@ -74,13 +79,17 @@ export class WebUiServer {
   private readonly requests: RequestClient;
   private readonly masters: MasterDirectory;
   private firstSearch: Promise<unknown> | undefined;
-  /** Exists only while a client views statecharts, because its lease adds load to every process. */
-  private charts: { readonly hub: EventHub; pages: number } | undefined;
+  // These two exist only while pages use them, because their leases add load to every process.
+  private readonly charts: Lingering<EventHub>;
+  private readonly recorder: Lingering<QuorumRecorder>;
 
   constructor(options: WebUiServerOptions) {
     this.options = options;
     this.requests = new RequestClient(options);
     this.masters = new MasterDirectory({ ...options, requests: this.requests });
+    this.recorder = new Lingering(options.clock, HISTORY_MS, () => new QuorumRecorder(options));
+    const createHub = () => new EventHub(options, this.recorder.use().events);
+    this.charts = new Lingering(options.clock, CHARTS_LINGER_MS, createHub);
   }
 
   /**
@@ -137,6 +146,8 @@ export class WebUiServer {
 
   close(): void {
     for (const socket of this.sockets.clients) socket.terminate();
+    this.charts.end();
+    this.recorder.end();
   }
 
   /**
@@ -235,7 +246,12 @@ export class WebUiServer {
         pass: this.createOriginToken(peer.origin ?? `http://${peer.host}`),
       };
     };
-    new Relay({ ...this.options, socket, principal, session, requests: this.requests }).start();
+    // A page also connects briefly to the other masters, so that they have a history when it fails
+    // over.
+    this.recorder.use();
+    const quorum = () => this.recorder.use().getView();
+    const { requests } = this;
+    new Relay({ ...this.options, socket, principal, session, quorum, requests }).start();
   }
 
   /** Streams statecharts to operators only, because they reveal every user's tasks. */
@@ -250,22 +266,14 @@ export class WebUiServer {
         return socket.close(rejectedCode, 'only operators may view the statecharts');
       // Without a leader the permission is unknown. Existing viewers stay connected, since charts
       // are most useful during a failover.
-      if (isAllowed && !isStreaming) {
+      if (isStreaming) this.charts.use();
+      else if (isAllowed) {
         isStreaming = true;
-        this.charts ??= { hub: new EventHub(this.options), pages: 0 };
-        this.charts.pages += 1;
-        this.charts.hub.addInspector(socket);
+        this.charts.use().addInspector(socket);
       }
       timer = this.options.clock.after(RECHECK_MS, () => void check());
     };
-    socket.once('close', () => {
-      timer?.cancel();
-      if (!isStreaming || --this.charts!.pages > 0) return;
-      const { hub } = this.charts!;
-      this.charts = undefined;
-      // Wait for the hub's own close handler, which renews the lease.
-      queueMicrotask(() => hub.end());
-    });
+    socket.once('close', () => timer?.cancel());
     void check();
   }
 

@@ -29,7 +29,7 @@ export function clusterCases(fixture: () => Fixture): void {
       await press('Statechart');
       await page.waitForSelector('iframe');
       await reload();
-      const charts = await page.waitForFrame((frame) => frame.url().includes('/web/#open=agent.'));
+      const charts = await page.waitForFrame((frame) => frame.url().endsWith('/web/'));
       await charts.waitForSelector('.state.is-highlighted[data-path*="registered"]');
     },
   );

@@ -122,7 +122,7 @@ export function serviceCases(fixture: () => Fixture): void {
     await page.locator('main a[href*="deployment.shop"]').click();
     await page.waitForSelector('iframe');
     await reload();
-    const charts = await page.waitForFrame((frame) => frame.url().includes('/web/#open=service.'));
+    const charts = await page.waitForFrame((frame) => frame.url().endsWith('/web/'));
     const seeState = (path: string) =>
       charts.waitForSelector(`.state.is-highlighted[data-path$="${path}"]`);
     await seeState('active.healthy');

@@ -19,6 +19,11 @@ export class ApiError extends Error {
   get isTransient(): boolean {
     return ['UNAVAILABLE', 'NOT_LEADER', 'TIMEOUT', 'CONNECTION_LOST'].includes(this.code);
   }
+
+  /** True if the error is itself the current answer, as for an object that no longer exists. */
+  get isAnswer(): boolean {
+    return this.definite && !this.isTransient && this.code !== 'TOO_MANY_REQUESTS';
+  }
 }
 
 /** Rethrows any other error, since that is a bug in the web UI. */

@@ -71,7 +71,8 @@ export function sendRequest<Name extends CallName, Field extends PropertyKey = n
   return relay(name, body, options);
 }
 
-function relay<Reply>(
+/** Like `sendRequest`, but also for the requests that the connected master answers itself. */
+export function relay<Reply>(
   name: string,
   body: object = {},
   { timeoutMs = TIMEOUT_MS } = {},
@@ -89,13 +90,13 @@ function relay<Reply>(
   );
 }
 
-/** Returns the URL and handshake for a WebSocket to the current master. */
-export function getSocketTarget(path: string): SocketTarget {
+/** Returns the URL and handshake for a WebSocket to a master, by default the current one. */
+export function getSocketTarget(path: string, to = host): SocketTarget {
   // Another master than the page's own accepts our origin only with the session's `pass`.
-  const pass = host === location.host ? '' : `?pass=${session.peek()?.pass}`;
-  const scheme = location.protocol === 'https:' || tlsHosts.has(host) ? 'wss' : 'ws';
+  const pass = to === location.host ? '' : `?pass=${session.peek()?.pass}`;
+  const scheme = location.protocol === 'https:' || tlsHosts.has(to) ? 'wss' : 'ws';
   return {
-    url: `${scheme}://${host}${path}${pass}`,
+    url: `${scheme}://${to}${path}${pass}`,
     handshake: { authorization: getAuthorization() },
   };
 }

@@ -4,17 +4,20 @@
  */
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { Embedder } from '../../live/embedder.ts';
+import { type Embedder, reconnectEvent } from '../../live/embedder.ts';
 import { livePath } from '../../model/relay-protocol.ts';
-import { formatOpenCharts, parseOpenCharts } from '../../model/url-hash.ts';
 import { html } from '../../ui/html.ts';
 import { connectionEpoch, getConnectedHost, getSocketTarget } from '../api/connection.ts';
 import { currentUser, hasPermission } from '../api/permissions.ts';
-import { buildChartsHref, buildHref, navigate, route } from '../navigation/route.ts';
+import { buildHref, navigate, route } from '../navigation/route.ts';
 
 const embedder: Embedder = {
   getTarget: () => getSocketTarget(livePath),
-  opened: (sessionIds) => navigate(buildChartsHref(...sessionIds), { replace: true }),
+  getHash: () => `#${new URLSearchParams(route.peek().query)}`,
+  setHash(hash, options) {
+    const query = Object.fromEntries(new URLSearchParams(hash.slice(1)));
+    if (route.peek().view === 'charts') navigate(buildHref('charts', '', query), options);
+  },
 };
 
 export function Charts(): VNode {
@@ -26,17 +29,12 @@ export function Charts(): VNode {
 }
 
 function Frame(): VNode {
-  const { open = '' } = route.value.query;
-  const hash = formatOpenCharts(parseOpenCharts(new URLSearchParams({ open }).toString()));
-  const [first] = useState(hash);
   const frame = useRef<HTMLIFrameElement & { embedder?: Embedder }>(null);
   const [isMissing, setMissing] = useState(false);
-  connectionEpoch.value;
-  useEffect(() => {
-    const frameLocation = frame.current?.contentDocument?.location;
-    if (frameLocation?.pathname === '/web/' && frameLocation.hash !== hash)
-      frameLocation.replace(`/web/${hash || '#'}`);
-  }, [hash]);
+  const notify = (type: string) =>
+    void frame.current?.contentDocument?.defaultView?.dispatchEvent(new Event(type));
+  useEffect(() => notify('hashchange'), [route.value]);
+  useEffect(() => notify(reconnectEvent), [connectionEpoch.value]);
   // The inspector's files are several megabytes, so they load on demand, and only from the master
   // that served this page.
   if (isMissing)
@@ -49,7 +47,7 @@ function Frame(): VNode {
     else frame.current!.focus();
   };
   return html`<iframe
-    class="charts" title="Statecharts" src=${`/web/${first}`} onLoad=${onLoad}
+    class="charts" title="Statecharts" src="/web/" onLoad=${onLoad}
     ref=${(element: typeof frame.current) => {
       frame.current = element && Object.assign(element, { embedder });
     }}

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
-import { type Content, html } from '../../ui/html.ts';
+import { type Content, classes, html } from '../../ui/html.ts';
 import type { RequestState } from '../api/use-request.ts';
+import { Since } from './time.ts';
 
 export interface PanelProps {
   readonly title: Content;
@@ -25,10 +26,13 @@ export function Panel({
   class: name = '',
   children,
 }: PanelProps): VNode {
-  return html`<section class=${`panel ${name}`}>
+  const sinceMs = result?.outdatedSinceMs;
+  const age = classes({ outdated: sinceMs !== undefined, current: !!result && !sinceMs });
+  return html`<section class=${`panel ${name} ${age}`}>
     <header>
       <h2>${title}</h2>
       ${note && html`<small>${note}</small>`}
+      ${sinceMs && html`<span class="age"><${Since} atMs=${sinceMs} /> old</span>`}
       ${side && html`<div class="side">${side}</div>`}
     </header>
     ${result && html`<${LoadingState} result=${result} />`}
@@ -37,8 +41,8 @@ export function Panel({
 }
 
 /**
- * Hides transient errors while there is data to show: the banner at the top reports a lost
- * connection or leader.
+ * Hides transient errors while there is data to show: the panel has its age, and the banner at the
+ * top the cause.
  */
 function LoadingState({ result: { value, error } }: { result: RequestState<unknown> }): Content {
   if (error !== undefined && (value === undefined || !error.isTransient))

@@ -20,8 +20,8 @@ const listSchedules = () =>
 
 export function Schedules(): VNode {
   const result = usePolling('schedules', listSchedules, { everyMs: 3_000 });
-  const headers = html`<th>Name</th><th>State</th><th>Last run</th><th class="optional">Last success</th>
-    <th class="optional">Next run</th><th class="optional">Timetable</th><th class="optional">Service</th><th class="optional">Owner</th>`;
+  const headers = html`<th>Name</th><th>State</th><th>Last run</th><th>Last success</th>
+    <th>Next run</th><th class="optional">Timetable</th><th class="optional">Service</th><th class="optional">Owner</th>`;
   return html`<${ListPage} title="Schedules" result=${result} searchLabel="Name, state, service or owner" headers=${headers} rows=${(result.value ?? []).map(toRow)}>
     <p class="empty">There are no schedules yet. List them under <code>schedules</code> in an application's file, or add one:</p>
     <div class="pad"><${Command} text="mesozoo cron add '30 2 * * *' -- ./backup.sh" /></div>
@@ -49,9 +49,9 @@ function toRow(view: ScheduleView): ListRow {
     message: wasSkipped ? `the last run was skipped: ${lastSkipped.reason}` : undefined,
     cells: html`<td><b>${name}</b></td>
       <td><${State} of=${state} /></td>
-      <td>${run ?? '–'}</td>
-      <td class="optional">${showTime(view.lastSuccess?.atMs)}</td>
-      <td class="optional">${showTime(nextAtMs)}</td>
+      <td data-label="Last run">${run ?? '–'}</td>
+      <td data-label="Last success">${showTime(view.lastSuccess?.atMs)}</td>
+      <td data-label="Next run">${showTime(nextAtMs)}</td>
       <td class="optional"><code>${schedule}</code> <small>${timeZone}</small></td>
       <td class="optional">${service ? html`<a href=${buildHref('services', service)}>${service}</a>` : '–'}</td>
       <td class="optional">${owner}</td>`,

@@ -36,7 +36,7 @@ export function Volumes(): VNode {
   const result = usePolling('volumes', listVolumes);
   const problems = useRequest('cluster.overview', {}).value?.problems ?? [];
   const rows = (result.value ?? []).map((volume) => toRow(volume, problems));
-  const headers = html`<th>Name</th><th>State</th><th>Usage</th><th class="optional">Host</th>
+  const headers = html`<th>Name</th><th>State</th><th>Usage</th><th>Host</th>
     <th class="optional">Services</th><th class="optional">Owner</th>`;
   return html`<${ListPage} title="Volumes" result=${result} searchLabel="Name, state, host, service or owner" headers=${headers} rows=${rows}>
     <p class="empty">There are no volumes yet. A volume is a directory on one host that outlives its tasks. List it under <code>volumes</code> in a service's file, or create one:</p>
@@ -73,8 +73,8 @@ function toRow(volume: VolumeView, problems: readonly Problem[]): ListRow {
     message: isMoveActive(move) ? moveText : (problemText ?? moveText),
     cells: html`<td><b>${name}</b></td>
       <td><${State} of=${state} /></td>
-      <td>${volume.state === 'lost' ? '–' : formatVolumeUsage(volume)}</td>
-      <td class="optional"><a data-row href=${buildHref('agents', agentId)}>${hostname}</a></td>
+      <td data-label="Usage">${volume.state === 'lost' ? '–' : formatVolumeUsage(volume)}</td>
+      <td data-label="Host"><a data-row href=${buildHref('agents', agentId)}>${hostname}</a></td>
       <td class="optional">${links.length > 0 ? links : '–'}</td>
       <td class="optional">${owner}</td>`,
   };

@@ -1,92 +1,130 @@
-/** The Quorum view: the state of the coords and the masters. */
+/** The Quorum view: the state of the coords and the masters, and what has happened to them. */
 import type { VNode } from 'preact';
-import { html } from '../../ui/html.ts';
+import {
+  type CoordView,
+  getServerName,
+  type QuorumView,
+  type ServerView,
+} from '../../model/quorum-view.ts';
+import { type Content, html } from '../../ui/html.ts';
 import { session } from '../api/connection.ts';
-import { leaderlessSinceMs } from '../api/permissions.ts';
+import { loadQuorum } from '../api/quorum.ts';
+import { type RequestState, usePolling } from '../api/use-request.ts';
 import { ChartLink } from '../components/chart-link.ts';
 import { formatNumber } from '../components/format.ts';
 import { Panel } from '../components/panel.ts';
 import { StatusIcon } from '../components/status-icon.ts';
-import { Clock } from '../components/time.ts';
-import { formatFailureTolerance, type Member, type Members, useMembers } from './members.ts';
+import { Clock, Since } from '../components/time.ts';
+import { RecentEvents } from './recent-events.ts';
+import { formatSilentServers } from './silent-servers.ts';
 
-/** Labels of the healthy coord states. Other states are shown by their statechart name. */
-const roleLabels: Readonly<Record<string, string>> = {
-  leading: 'Leader',
-  following: 'Follower',
-  observing: 'Observer',
+/** The icons and labels of chart states. Other states are shown by name, with a warning. */
+const stateLabels: Readonly<Record<string, readonly [icon: string, label: string]>> = {
+  leading: ['run', 'Leader'],
+  following: ['run', 'Follower'],
+  observing: ['run', 'Observer'],
+  'elected.leading.serving': ['run', 'Leader'],
+  'elected.leading.silenced': ['warn', 'Leader without a quorum'],
+  'elected.recovering': ['wait', 'Taking over'],
+  contending: ['wait', 'Standby'],
+  connecting: ['warn', 'Waiting for the quorum'],
 };
 
+const moreHeader = html`<th><span class="visually-hidden">More</span></th>`;
+
 export function Quorum(): VNode {
-  const result = useMembers(2_000);
-  const { members = [], leader } = result.value ?? {};
-  const reachable = members.filter(({ status }) => status).length;
-  const newest = Math.max(0, ...members.map(({ status }) => status?.decidedUpTo ?? 0));
-  const charts = html`<${ChartLink} label="Statecharts" of=${members.map(({ id }) => `coordinator.${id}`)} />`;
-  return html`
-    <${Panel} title="Coords" note="replicate the znode tree with Paxos" side=${charts} result=${result}>
-      ${
-        result.value &&
-        html`<p class="pad status-summary">
-            <${StatusIcon} kind=${reachable < members.length ? 'warn' : 'run'} />
-            <span>${reachable} of ${members.length} reachable. ${members.length === 1 ? 'A single coord has no failure tolerance.' : formatFailureTolerance(result.value)}</span>
-          </p>
-          <table>
-            <thead><tr>
-              <th>Coord</th><th>State</th><th class="wide-only">ZooKeeper address</th><th class="right wide-only">Ballot</th>
-              <th class="right">Commit index</th><th class="right wide-only">Zxid</th><th><span class="visually-hidden">More</span></th>
-            </tr></thead>
-            <tbody>${members.map((member) => html`<${Coord} key=${member.id} member=${member} newest=${newest} />`)}</tbody>
-          </table>`
-      }
-    <//>
-    <${Masters} leader=${leaderlessSinceMs.value === undefined ? leader : undefined} />`;
+  const result = usePolling('quorum', loadQuorum, { everyMs: 1_000 });
+  return html`<div class="columns quorum">
+    <div class="column"><${Coords} result=${result} /><${Masters} result=${result} /></div>
+    <${RecentEvents} result=${result} />
+  </div>`;
 }
 
-function Coord({
-  member: { id, address, isVoter, status },
-  newest,
-}: {
-  member: Member;
-  newest: number;
-}): VNode {
-  const role = status?.role ?? 'Unreachable';
-  const isHealthy = Object.hasOwn(roleLabels, role);
-  const behind = status && newest - status.decidedUpTo;
-  return html`<tr>
-    <td>coord-${id}</td>
-    <td class="wraps"><span class="status-label">
-      <${StatusIcon} kind=${status ? (isHealthy ? 'run' : 'warn') : 'fail'} />
-      ${role === 'leading' ? html`<b>${roleLabels[role]}</b>` : (roleLabels[role] ?? role)}${!isVoter && ', non-voting'}
-    </span></td>
-    <td class="wide-only">${address || status?.clientAddress}</td>
-    <td class="right wide-only">${status && formatNumber(status.ballot)}</td>
-    <td class="right wraps">${behind ? html`<small>${formatNumber(behind)} behind</small> ` : ''}${status && formatNumber(status.decidedUpTo)}</td>
-    <td class="right wide-only">${status && `0x${status.zxid.toString(16)}`}</td>
-    <td class="right"><${ChartLink} of=${[`coordinator.${id}`]} /></td>
-  </tr>`;
+function Coords({ result }: { result: RequestState<QuorumView> }): VNode {
+  const { coords = [] } = result.value ?? {};
+  const newest = Math.max(0, ...coords.map(({ report }) => report?.decidedUpTo ?? 0));
+  const renderCoord = (coord: CoordView) => {
+    const { name, actor, report, isVoter } = coord;
+    const behind = report && newest - report.decidedUpTo;
+    const progress = report && `Ballot ${report.ballot}, zxid 0x${report.zxid.toString(16)}`;
+    return html`<tr key=${actor}>
+      <td><b>${name}</b>${!isVoter && html` <small>non-voting</small>`}<small class="address">${report?.clientAddress}</small></td>
+      ${renderCells(coord, report?.role)}
+      <td class="right" data-label="Commit index" title=${progress}>${behind ? html`<small>${formatNumber(behind)} behind\u00a0</small>` : ''}${report ? formatNumber(report.decidedUpTo) : '–'}</td>
+      <td class="right"><${ChartLink} of=${[actor]} /></td>
+    </tr>`;
+  };
+  return html`<${Panel} title="Coords" note="replicate the znode tree with Paxos" side=${linkCharts(coords)} result=${result}>
+    ${result.value && html`<${Summary} ...${result.value} />`}
+    ${
+      coords.length > 0 &&
+      html`<table>
+        <thead><tr><th>Coord</th><th>State</th><th>Uptime</th><th>Last exit</th><th class="right">Commit index</th>${moreHeader}</tr></thead>
+        <tbody>${coords.map(renderCoord)}</tbody>
+      </table>`
+    }
+  <//>`;
 }
 
-/** Uses the list of the connected master, so it also works while there is no leader. */
-function Masters({ leader }: { leader: Members['leader'] | undefined }): VNode {
-  const { masters = [], masterId: connected } = session.value ?? {};
-  const charts = html`<${ChartLink} label="Statecharts" of=${masters.map(({ masterId }) => `master.${masterId}`)} />`;
-  return html`<${Panel} title="Masters" note="if the leader fails, a standby takes over" side=${charts}>
+function Summary({ coords, failureTolerance, writesPausedSinceMs }: QuorumView): VNode {
+  const reachable = coords.filter(({ report }) => report).length;
+  const icon = writesPausedSinceMs ? 'fail' : reachable < coords.length ? 'warn' : 'run';
+  const assess = () => {
+    if (failureTolerance < 0) return 'The quorum is lost.';
+    if (writesPausedSinceMs) return 'No coord leads.';
+    if (coords.length === 1) return 'A single coord has no failure tolerance.';
+    if (failureTolerance === 0) return 'One more voter failure would lose the quorum.';
+    return `Failure tolerance: ${failureTolerance}.`;
+  };
+  const count =
+    coords.length === 0 ? 'No coord answers.' : `${reachable} of ${coords.length} reachable.`;
+  return html`<p class="pad status-summary">
+    <${StatusIcon} kind=${icon} /><span>${count} ${formatSilentServers(coords)} ${assess()}</span>
+  </p>`;
+}
+
+function Masters({ result }: { result: RequestState<QuorumView> }): VNode {
+  const { masters: listed = [], masterId: connected } = session.value ?? {};
+  const seen = result.value?.masters ?? [];
+  // A master that stalled before the recording began is known only from the election.
+  const unseen = listed
+    .map(({ masterId }) => ({ name: getServerName(masterId), actor: `master.${masterId}` }))
+    .filter(({ name }) => result.value && !seen.some((master) => master.name === name));
+  const masters = [...seen, ...unseen];
+  const renderMaster = (master: ServerView) => {
+    const { name, actor, state } = master;
+    const host = listed.find(({ masterId }) => actor === `master.${masterId}`)?.hosts[0];
+    return html`<tr key=${actor}>
+      <td title=${actor}><b>${name}</b>${actor === `master.${connected}` && html` <small>connected</small>`}
+        ${host && html`<small class="address"><a class="link" href=${`//${host}/`}>${host}</a></small>`}</td>
+      ${renderCells(master, state?.path)}
+      <td class="right"><${ChartLink} of=${[actor]} /></td>
+    </tr>`;
+  };
+  return html`<${Panel} title="Masters" note="if the leader fails, a standby takes over" side=${linkCharts(masters)} result=${result}>
     <table>
-      <thead><tr><th>Master</th><th>State</th><th class="wide-only">Web UI</th><th><span class="visually-hidden">More</span></th></tr></thead>
-      <tbody>
-        ${masters.map(
-          ({ masterId, hosts: [host] }) => html`<tr key=${masterId}>
-            <td title=${masterId}>${masterId.replace(/-[0-9a-f]{8}$/, '')}</td>
-            <td class="wraps"><span class="status-label">
-              <${StatusIcon} kind=${masterId === leader?.masterId ? 'run' : 'wait'} />
-              ${masterId === leader?.masterId ? html`<span><b>Leader</b> since <${Clock} atMs=${leader.since} /> <small>epoch ${leader.epoch}</small></span>` : 'Standby'}
-            </span></td>
-            <td class="wide-only"><a class="link" href=${`//${host}/`}>${host}</a> ${masterId === connected && html`<small>connected</small>`}</td>
-            <td class="right"><${ChartLink} of=${[`master.${masterId}`]} /></td>
-          </tr>`,
-        )}
-      </tbody>
+      <thead><tr><th>Master</th><th>State</th><th>Uptime</th><th>Last exit</th>${moreHeader}</tr></thead>
+      <tbody>${masters.map(renderMaster)}</tbody>
     </table>
   <//>`;
+}
+
+const linkCharts = (servers: readonly ServerView[]) =>
+  html`<${ChartLink} label="Statecharts" of=${servers.map(({ actor }) => actor)} />`;
+
+/** Renders the state, the uptime and the last exit. */
+function renderCells(server: ServerView, path: string | undefined): Content {
+  const { state, startedAtMs, downSinceMs, lastExit } = server;
+  const hasExited = downSinceMs !== undefined && (lastExit?.atMs ?? 0) >= downSinceMs;
+  const [icon, label] =
+    downSinceMs !== undefined || path === undefined
+      ? ['fail', hasExited ? 'Exited' : 'Silent']
+      : (stateLabels[path] ?? ['warn', path]);
+  const sinceMs = downSinceMs ?? (label === 'Leader' && state?.path === path && state?.sinceMs);
+  return html`<td class="wraps"><span class="status-label">
+      <${StatusIcon} kind=${icon} />
+      <span>${sinceMs ? html`<b>${label}</b> since <${Clock} atMs=${sinceMs} seconds />` : label}</span>
+    </span></td>
+    <td data-label="Uptime">${startedAtMs && !downSinceMs ? html`<${Since} atMs=${startedAtMs} />` : '–'}</td>
+    <td class="wraps" data-label="Last exit">${lastExit ? html`<span><${Clock} atMs=${lastExit.atMs} seconds />, ${lastExit.cause}</span>` : '–'}</td>`;
 }

@@ -9,7 +9,8 @@ import { route } from '../navigation/route.ts';
 import { dialog, Help } from './dialogs.ts';
 import { GoTo } from './go-to.ts';
 import { Login } from './login.ts';
-import { ConnectionBanner, TopBar } from './top-bar.ts';
+import { OutageBanner } from './outage-banner.ts';
+import { TopBar } from './top-bar.ts';
 import { views } from './views.ts';
 
 export function App(): VNode {
@@ -28,10 +29,6 @@ export function App(): VNode {
     document.title = [id, title, cluster, 'mesozoo'].filter(Boolean).join(' · ');
   }, [id, title, cluster]);
   useEffect(() => {
-    // On a phone the navigation bar is wider than the screen.
-    document
-      .querySelector('.top [aria-current]')
-      ?.scrollIntoView({ inline: 'center', block: 'nearest' });
     scrollTo(0, 0);
   }, [view, id]);
   const View = needsLogin
@@ -43,7 +40,7 @@ export function App(): VNode {
     <button class="skip button" onClick=${() => document.querySelector('main')!.focus()}>
       Skip to content
     </button>
-    <div class="head"><${TopBar} /><${ConnectionBanner} /></div>
+    <div class="head"><${TopBar} /><${OutageBanner} /></div>
     <main tabindex="-1" class=${`view-${view}`}>
       <h1 class="visually-hidden">${title}</h1>
       <${ErrorBoundary} key=${`${session.value?.owner} ${view}/${id}`}><${View} /><//>

@@ -1,13 +1,14 @@
-/** The top bar, and the banner below it that warns when the displayed data is stale. */
+/** The top bar: the views, the state of the connection, and the user. */
 import type { VNode } from 'preact';
-import { classes, html } from '../../ui/html.ts';
+import { html } from '../../ui/html.ts';
 import { Icon } from '../../ui/icons.ts';
 import { cycleTheme, theme } from '../../ui/theme.ts';
-import { connect, connectionState, getConnectedHost, session } from '../api/connection.ts';
-import { leaderlessSinceMs } from '../api/permissions.ts';
-import { Clock, nowMs } from '../components/time.ts';
-import { buildHref, route } from '../navigation/route.ts';
+import { connectionState, getConnectedHost, session } from '../api/connection.ts';
+import { pageOutdatedSinceMs } from '../api/use-request.ts';
+import { Since } from '../components/time.ts';
+import { buildHref, navigate, route } from '../navigation/route.ts';
 import { dialog } from './dialogs.ts';
+import { hasOutage } from './outage-banner.ts';
 import { navigation } from './views.ts';
 
 const connectionLabels = {
@@ -21,23 +22,28 @@ export function TopBar(): VNode {
   const { view } = route.value;
   const { state } = connectionState.value;
   const current = state === 'unauthenticated' ? undefined : session.value;
+  const [shown = ''] =
+    navigation.find(([name, , ...others]) => [name, ...others].includes(view)) ?? [];
+  const choose = ({ target }: Event) => navigate(buildHref((target as HTMLSelectElement).value));
   return html`<header class="top">
-    <a class="brand" href="#/overview"><img src="/web/icon.svg" alt="" width="20" height="20" />mesozoo</a>
+    <a class="brand" aria-label="mesozoo" href="#/overview"><img src="/web/icon.svg" alt="" width="20" height="20" /><span>mesozoo</span></a>
     ${current && html`<span class="cluster">${current.cluster}</span>`}
     <nav aria-label="Views">
       ${navigation.map(
-        ([name, title, ...others]) =>
-          html`<a href=${buildHref(name)} aria-current=${[name, ...others].includes(view) ? 'page' : undefined}>${title}</a>`,
+        ([name, title]) =>
+          html`<a href=${buildHref(name)} aria-current=${name === shown ? 'page' : undefined}>${title}</a>`,
       )}
     </nav>
+    <select class="field views" aria-label="View" value=${shown} onChange=${choose}>
+      <option value="" hidden>Go to …</option>
+      ${navigation.map(([name, title]) => html`<option value=${name}>${title}</option>`)}
+    </select>
     <span class="space"></span>
     <button class="goto" onClick=${() => dialog.show('goTo')}>
       <span>Go to task, agent, role</span><kbd>g</kbd>
     </button>
     <a class="button main" href="#/submit">Submit</a>
-    <span class=${`connection-status is-${state}`} title=${current && `Connected to ${current.masterId} at ${getConnectedHost()}`}>
-      ${connectionLabels[state]}
-    </span>
+    <${Status} />
     <button class="icon-button wide-only" aria-label=${`Theme: ${theme.value}. Switch theme.`} title=${`Theme: ${theme.value} (t)`} onClick=${cycleTheme}>
       <${Icon} name=${theme.value} />
     </button>
@@ -47,32 +53,17 @@ export function TopBar(): VNode {
   </header>`;
 }
 
-export function ConnectionBanner(): VNode {
-  const connection = connectionState.value;
-  const sinceMs = connection.state === 'live' ? leaderlessSinceMs.value : undefined;
-  const isLost = connection.state === 'lost';
-  return html`<div class=${classes({ notice: isLost || sinceMs !== undefined, bad: isLost })}>
-    <span role="status">
-      ${
-        isLost &&
-        html`<strong>Connection lost since <${Clock} atMs=${connection.sinceMs} seconds />.</strong>${' '}
-          The data shown is stale.`
-      }
-      ${
-        sinceMs !== undefined &&
-        html`<strong>No leading master since <${Clock} atMs=${sinceMs} seconds />.</strong>${' '}
-          Running tasks continue, but nothing can be started or changed until a leader is elected.`
-      }
-    </span>
-    ${
-      isLost &&
-      html`<${Retry} atMs=${connection.retryAtMs} /><button class="link" onClick=${connect}>Retry now</button>`
-    }
-  </div>`;
-}
-
-function Retry({ atMs }: { atMs: number }): VNode {
-  nowMs.value;
-  const seconds = Math.ceil((atMs - Date.now()) / 1000);
-  return html`<span>${seconds <= 1 ? 'Reconnecting …' : `Reconnecting in ${seconds} s.`}</span>`;
+/** Says `Live` only while the cluster works, and all that the page shows is current. */
+function Status(): VNode {
+  const { state } = connectionState.value;
+  const sinceMs = state === 'live' ? pageOutdatedSinceMs.value : undefined;
+  const isOutage = state === 'live' && hasOutage.value;
+  const label = sinceMs
+    ? html`<span><${Since} atMs=${sinceMs} /> old</span>`
+    : isOutage
+      ? 'Outage'
+      : connectionLabels[state];
+  const title =
+    state === 'live' && `Connected to ${session.value?.masterId} at ${getConnectedHost()}`;
+  return html`<span class=${`connection-status is-${sinceMs || isOutage ? 'degraded' : state}`} title=${title || undefined}>${label}</span>`;
 }

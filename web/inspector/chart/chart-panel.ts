@@ -34,6 +34,7 @@ export function ChartPanel({ sessionId }: { sessionId: string }): VNode {
         <h2 class="panel-title">${title}</h2>
         ${!ended && isLeading(stateText) && html`<span class="badge">leader</span>`}
         <span class="panel-state" aria-live="polite">
+          ${step === undefined && store.moment.value !== undefined && html`<b class="state-gone">not recorded at this moment</b>`}
           ${
             step !== undefined &&
             html`<i class="dot"></i>${

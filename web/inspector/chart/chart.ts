@@ -4,6 +4,7 @@ import { useMemo, useRef } from 'preact/hooks';
 import type { Geometry, PlacedEdge, PlacedNode } from '../../chart/geometry.ts';
 import { inferTransitions } from '../../chart/infer-transitions.ts';
 import type { Detail } from '../../chart/layout.ts';
+import type { Size } from '../../chart/view.ts';
 import type { Step } from '../../model/history.ts';
 import { getActivePaths } from '../../model/state-value.ts';
 import { html } from '../../ui/html.ts';
@@ -12,7 +13,7 @@ import { memo } from '../../ui/memo.ts';
 import { EdgeLabel, EdgeLine, TakenLine } from './chart-edge.ts';
 import { ChartState } from './chart-node.ts';
 import { useTrail } from './trail.ts';
-import { type Size, useView } from './viewport.ts';
+import { useView } from './viewport.ts';
 
 export interface ChartProps {
   readonly geometry: Geometry;
@@ -22,11 +23,13 @@ export interface ChartProps {
   readonly onDetail: (detail: Detail) => void;
 }
 
+const ZOOM_FACTOR = 1.3;
+
 export const Chart = memo(({ geometry, size, step, label, onDetail }: ChartProps): VNode => {
   const surface = useRef<SVGSVGElement>(null);
   const layer = useRef<SVGGElement>(null);
-  const view = useView(surface, layer, geometry, size);
   const active = useMemo(() => getActivePaths(step?.to), [step?.toText]);
+  const view = useView(surface, layer, geometry, size, active);
   const last = useMemo(
     () =>
       new Set(step === undefined ? [] : inferTransitions(geometry.graph, step).map(({ id }) => id)),
@@ -77,6 +80,15 @@ export const Chart = memo(({ geometry, size, step, label, onDetail }: ChartProps
         onClick=${() => onDetail(geometry.isFull ? 'brief' : 'full')}
       >
         ${geometry.isFull ? 'Less' : 'More'}
+      </button>
+      <button class="icon-button" title="Zoom out" aria-label="Zoom out" onClick=${() => view.zoom(1 / ZOOM_FACTOR)}>
+        <${Icon} name="minus" />
+      </button>
+      <button class="icon-button" title="Zoom in" aria-label="Zoom in" onClick=${() => view.zoom(ZOOM_FACTOR)}>
+        <${Icon} name="plus" />
+      </button>
+      <button class="icon-button" title="Follow the active state" aria-label="Follow the active state" onClick=${() => view.follow()}>
+        <${Icon} name="target" />
       </button>
       <button class="icon-button" title="Fit to view (f)" aria-label="Fit the chart to the view" data-fit onClick=${() => view.fit()}>
         <${Icon} name="fit" />

@@ -1,11 +1,16 @@
-/** Measures a chart's container and controls its viewport: the wheel zooms and dragging pans. */
+/** Measures a chart's container and controls its viewport: wheel, pinch, drag and buttons. */
 import type { RefObject } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-
-export interface Size {
-  readonly width: number;
-  readonly height: number;
-}
+import type { Geometry } from '../../chart/geometry.ts';
+import {
+  dragView,
+  fitView,
+  focusView,
+  type Point,
+  type Size,
+  type View,
+  zoomView,
+} from '../../chart/view.ts';
 
 export function useSize(container: RefObject<HTMLElement | null>): Size | undefined {
   const [size, setSize] = useState<Size>();
@@ -20,45 +25,11 @@ export function useSize(container: RefObject<HTMLElement | null>): Size | undefi
   return size;
 }
 
-export interface View {
-  readonly scale: number;
-  readonly x: number;
-  readonly y: number;
-}
-
-const scaleMin = 0.1;
-const scaleMax = 4;
-/** Limits how far a small chart is enlarged. */
-const fitScaleMax = 1.25;
-
-/** Returns the view that centres the whole content. */
-export function fitView(content: Size, size: Size): View {
-  const margin = 8;
-  const scale = Math.max(
-    scaleMin,
-    Math.min(
-      fitScaleMax,
-      (size.width - 2 * margin) / Math.max(1, content.width),
-      (size.height - 2 * margin) / Math.max(1, content.height),
-    ),
-  );
-  return {
-    scale,
-    x: (size.width - content.width * scale) / 2,
-    y: (size.height - content.height * scale) / 2,
-  };
-}
-
-/** Zooms around the point (x, y). */
-export function zoomView(view: View, factor: number, x: number, y: number): View {
-  const scale = Math.min(scaleMax, Math.max(scaleMin, view.scale * factor));
-  const change = scale / view.scale;
-  return { scale, x: x - (x - view.x) * change, y: y - (y - view.y) * change };
-}
-
 export interface ViewControl {
   fit(): void;
-  pan(x: number, y: number): void;
+  /** Returns to the readable view that follows the active state. */
+  follow(): void;
+  zoom(factor: number): void;
 }
 
 /**
@@ -68,65 +39,68 @@ export interface ViewControl {
 export function useView(
   surface: RefObject<SVGSVGElement | null>,
   layer: RefObject<SVGGElement | null>,
-  content: Size,
+  geometry: Geometry,
   size: Size,
+  activePaths: ReadonlySet<string>,
 ): ViewControl {
-  const state = useRef({ view: fitView(content, size), moved: false, content, size });
-  const show = (view: View) => {
-    state.current.view = view;
+  const { current: state } = useRef({
+    view: fitView(geometry, size),
+    mode: 'follow' as 'follow' | 'fit' | 'manual',
+  });
+  const show = (view: View, mode: typeof state.mode = 'manual') => {
+    Object.assign(state, { view, mode });
     layer.current?.setAttribute('transform', `translate(${view.x} ${view.y}) scale(${view.scale})`);
   };
   const control: ViewControl = {
-    fit() {
-      state.current.moved = false;
-      show(fitView(state.current.content, state.current.size));
-    },
-    pan(x, y) {
-      const { view } = state.current;
-      state.current.moved = true;
-      show({ ...view, x: view.x + x, y: view.y + y });
-    },
+    fit: () => show(fitView(geometry, size), 'fit'),
+    follow: () => show(focusView(geometry, size, activePaths), 'follow'),
+    zoom: (factor) => show(zoomView(state.view, factor, size.width / 2, size.height / 2)),
   };
+  // What the user has panned or zoomed to stays, but means nothing in another layout.
   useLayoutEffect(() => {
-    const isNew = state.current.content.width !== content.width;
-    state.current.content = content;
-    state.current.size = size;
-    // A resize fits the chart again, unless the user has panned or zoomed. A new layout always
-    // does.
-    if (isNew || !state.current.moved) control.fit();
-    else show(state.current.view);
-  }, [content.width, content.height, size.width, size.height]);
+    if (state.mode === 'manual') state.mode = 'follow';
+  }, [geometry]);
+  useLayoutEffect(() => {
+    if (state.mode !== 'manual') control[state.mode]();
+  }, [geometry, size.width, size.height, activePaths]);
   useLayoutEffect(() => {
     const element = surface.current!;
+    const pointers = new Map<number, Point>();
+    const locate = ({ clientX, clientY }: MouseEvent): Point => {
+      const { left, top } = element.getBoundingClientRect();
+      return { x: clientX - left, y: clientY - top };
+    };
     const wheel = (event: WheelEvent) => {
       event.preventDefault();
-      const { left, top } = element.getBoundingClientRect();
-      state.current.moved = true;
+      const { x, y } = locate(event);
       // Browsers report a pinch on a touchpad as a wheel event with Ctrl, and with small deltas.
-      const factor = Math.exp(-event.deltaY * (event.ctrlKey ? 0.01 : 0.0015));
-      show(zoomView(state.current.view, factor, event.clientX - left, event.clientY - top));
+      show(zoomView(state.view, Math.exp(-event.deltaY * (event.ctrlKey ? 0.01 : 0.0015)), x, y));
     };
     const down = (event: PointerEvent) => {
       if (event.button !== 0) return;
       element.setPointerCapture(event.pointerId);
+      pointers.set(event.pointerId, locate(event));
       element.classList.add('is-dragged');
     };
     const move = (event: PointerEvent) => {
-      if (element.hasPointerCapture(event.pointerId)) control.pan(event.movementX, event.movementY);
+      const from = pointers.get(event.pointerId);
+      if (from === undefined) return;
+      const other = [...pointers.values()].find((point) => point !== from);
+      pointers.set(event.pointerId, locate(event));
+      show(dragView(state.view, from, locate(event), other));
     };
-    const up = () => element.classList.remove('is-dragged');
-    element.addEventListener('wheel', wheel, { passive: false });
-    element.addEventListener('pointerdown', down);
-    element.addEventListener('pointermove', move);
-    element.addEventListener('pointerup', up);
-    element.addEventListener('pointercancel', up);
-    return () => {
-      element.removeEventListener('wheel', wheel);
-      element.removeEventListener('pointerdown', down);
-      element.removeEventListener('pointermove', move);
-      element.removeEventListener('pointerup', up);
-      element.removeEventListener('pointercancel', up);
+    const up = (event: PointerEvent) => {
+      pointers.delete(event.pointerId);
+      element.classList.toggle('is-dragged', pointers.size > 0);
     };
+    const controller = new AbortController();
+    const { signal } = controller;
+    element.addEventListener('wheel', wheel, { passive: false, signal });
+    element.addEventListener('pointerdown', down, { signal });
+    element.addEventListener('pointermove', move, { signal });
+    element.addEventListener('pointerup', up, { signal });
+    element.addEventListener('pointercancel', up, { signal });
+    return () => controller.abort();
   }, []);
   return control;
 }

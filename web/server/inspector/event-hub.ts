@@ -17,7 +17,7 @@ import { InspectionListener } from '../../../runtime/inspection/listener.ts';
 import { rejectedCode, type Warning, watchedMax } from '../../model/inspector-protocol.ts';
 import { listDefinitions } from './definitions.ts';
 import { Feed } from './feed.ts';
-import { ReplayBuffer } from './replay-buffer.ts';
+import { ReplayBuffer, serverKinds, serverReplayLimits } from './replay-buffer.ts';
 import { StatelyFilter, toStatelyLeases } from './stately.ts';
 
 export interface EventHubOptions {
@@ -55,12 +55,15 @@ export class EventHub {
   private readonly options: EventHubOptions;
   private readonly inspection: InspectionListener;
   private readonly replayBuffer = new ReplayBuffer();
+  private readonly serverBuffer = new ReplayBuffer(serverReplayLimits);
   private readonly clients = new Set<Client>();
   private warning: string | undefined;
   private heartbeat: Timer;
 
-  constructor(options: EventHubOptions) {
+  /** `earlier` has events that were recorded before this hub existed. */
+  constructor(options: EventHubOptions, earlier?: ReplayBuffer) {
     this.options = options;
+    for (const text of earlier?.texts() ?? []) this.serverBuffer.add(JSON.parse(text).event, text);
     this.inspection = new InspectionListener({
       ...options,
       onEvent: (event) => this.handleEvent(event),
@@ -76,7 +79,8 @@ export class EventHub {
     const definitions = listDefinitions();
     client.feed.sendNow({ hello: { cluster, version, nowMs: clock.wallMs(), definitions } });
     this.sendWarning(client);
-    for (const text of this.replayBuffer.texts()) client.feed.add(text);
+    for (const buffer of [this.serverBuffer, this.replayBuffer])
+      for (const text of buffer.texts()) client.feed.add(text);
     socket.on('message', (data) => {
       const requested = parseWatchRequest(data);
       if (typeof requested === 'string') {
@@ -129,7 +133,8 @@ export class EventHub {
 
   private handleEvent(event: InspectionEvent): void {
     const text = serializeItem(event);
-    this.replayBuffer.add(event, text);
+    const isServer = serverKinds.some((kind) => event.sessionId.startsWith(`${kind}.`));
+    (isServer ? this.serverBuffer : this.replayBuffer).add(event, text);
     for (const { feed, filter } of this.clients)
       if (filter === undefined) feed.add(text);
       else if (filter.accepts(event)) feed.add(JSON.stringify(event));
@@ -206,6 +211,6 @@ export function parseWatchRequest(data: RawData): readonly InspectStartInput[] |
   });
 }
 
-function serializeItem(event: InspectionEvent): string {
+export function serializeItem(event: InspectionEvent): string {
   return `{"at":${Number(event.createdAt)},"event":${JSON.stringify(event)}}`;
 }

@@ -8,8 +8,8 @@ export interface FeedLimits {
   readonly events: number;
   readonly bytes: number;
 }
-/** Larger than the replay buffer, which every new client receives first. */
-export const feedLimits: FeedLimits = { events: 150_000, bytes: 96 * 1024 * 1024 };
+/** Larger than the replay buffers, which every new client receives first. */
+export const feedLimits: FeedLimits = { events: 160_000, bytes: 96 * 1024 * 1024 };
 
 const BATCH_MS = 30;
 const MESSAGE_BYTES = 512 * 1024;

@@ -17,6 +17,14 @@ export const replayLimits: ReplayLimits = {
   actors: 100_000,
 };
 
+/** The charts of the servers have a buffer of their own, so that tasks do not evict a failover. */
+export const serverKinds = ['coordinator', 'master', 'child'] as const;
+export const serverReplayLimits: ReplayLimits = {
+  events: 10_000,
+  bytes: 16 * 1024 * 1024,
+  actors: replayLimits.actors,
+};
+
 interface Entry {
   readonly number: number;
   readonly text: string;
