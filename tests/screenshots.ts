@@ -86,6 +86,21 @@ async function captureStatechart(browser: Browser, url: string): Promise<void> {
   await close();
 }
 
+async function captureQuorum(browser: Browser, url: string): Promise<void> {
+  const { page, see, close } = await openClusterPage(browser, `${url}#/quorum`, {
+    width: WIDTH,
+    height: 560,
+  });
+  await see('3 of 3 reachable');
+  const leader = await cluster.leadingCoord();
+  cluster.signal(leader, 'SIGKILL');
+  await see('Writes paused for');
+  await see(`${leader} started`, '.recent-events li:first-child');
+  await see('3 of 3 reachable');
+  await saveImage(page, 'quorum');
+  await close();
+}
+
 async function captureTasks(browser: Browser, url: string): Promise<void> {
   const { page, see, close } = await openClusterPage(browser, `${url}#/tasks`, {
     width: WIDTH,
@@ -125,6 +140,7 @@ async function captureCanary(browser: Browser, url: string, client: NatsConnecti
 mkdirSync(IMAGE_DIRECTORY, { recursive: true });
 const cluster = await startCluster({
   http: true,
+  inspectsChildren: true,
   // A fixed host name and size, so that the images show nothing of the host that made them.
   env: {
     ...longMasterSessionEnv,
@@ -143,6 +159,7 @@ try {
     await captureStatechart(browser, url);
     await captureTasks(browser, url);
     await captureCanary(browser, url, client);
+    await captureQuorum(browser, url);
   } finally {
     await browser.close();
   }

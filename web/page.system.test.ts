@@ -184,6 +184,55 @@ describe('the inspector', { timeout: testTimeoutMs }, () => {
     expect(await texts(page, '.panel-title')).toEqual(['master-2']);
   });
 
+  test('the URL holds the moment, for a reload and for Back', async () => {
+    const { page, cluster, reload } = await open();
+    const id = 'coordinator.coord-2';
+    await page.click(row(id));
+    await expectHighlighted(page, id, ['following']);
+    for (const _ of failOverCoord(cluster, 'coord-1', 'coord-2'));
+    await expectHighlighted(page, id, ['leading']);
+    await page.keyboard.press('ArrowLeft');
+    const first = await page.evaluate('location.hash');
+    await page.keyboard.press('ArrowLeft');
+    await expectHighlighted(page, id, ['preVoting']);
+    await changed(() => page.evaluate('location.hash'), first);
+    await reload();
+    await expectHighlighted(page, id, ['preVoting']);
+    await page.goBack();
+    await expectHighlighted(page, id, ['leading']);
+    await page.goForward();
+    await expectHighlighted(page, id, ['preVoting']);
+    await page.evaluate(`location.hash = '#open=${id}&at=1000'`);
+    await expectText(page, '.panel-state', 'not recorded at this moment');
+  });
+
+  test('on a phone a chart is readable at once, and a pinch, a drag and buttons move it', async () => {
+    const hash = '#open=task.hello-7c1f';
+    const { page } = await open({ hash, width: 390, height: 780 });
+    await page.waitForSelector('.panel-body[data-settled="true"]');
+    const locate = async () =>
+      (await (await page.$('[data-path="active.running"] > .state-box'))!.boundingBox())!;
+    const first = await locate();
+    expect(first.height).toBeGreaterThanOrEqual(25);
+    expect(first.x).toBeGreaterThan(0);
+    expect(first.x + first.width).toBeLessThan(390);
+    const one = await page.touchscreen.touchStart(150, 300);
+    const other = await page.touchscreen.touchStart(200, 300);
+    await other.move(250, 300);
+    await expect.poll(async () => (await locate()).width / first.width).toBeCloseTo(2, 1);
+    await other.end();
+    const pinched = await locate();
+    await one.move(110, 300);
+    await one.end();
+    await expect.poll(async () => (await locate()).x).toBeCloseTo(pinched.x - 40, 0);
+    await page.click('[aria-label="Zoom out"]');
+    expect((await locate()).width).toBeLessThan(pinched.width);
+    await page.click('[aria-label="Zoom in"]');
+    expect((await locate()).width).toBeCloseTo(pinched.width, 0);
+    await page.click('[aria-label="Follow the active state"]');
+    expect(await locate()).toEqual(first);
+  });
+
   test('parallel states, history, guards, delays and actions are drawn', async () => {
     const { page } = await open({
       hash: '#open=machine.everything',
@@ -220,6 +269,7 @@ describe('the inspector', { timeout: testTimeoutMs }, () => {
     // Until then, a better layout may replace the first one.
     await page.waitForSelector('.panel-body[data-settled="true"]');
     const transform = () => page.$eval('.chart > g', (layer) => layer.getAttribute('transform'));
+    await page.keyboard.press('f');
     const fitted = await transform();
     const box = (await (await page.$('.chart'))!.boundingBox())!;
     await page.mouse.move(box.x + 200, box.y + 200);

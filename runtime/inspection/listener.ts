@@ -128,6 +128,16 @@ export class InspectionListener {
     }
   }
 
+  /**
+   * Tracks an actor from its last event, which another listener has received. If its process has
+   * died since, it is reported as stopped.
+   */
+  adopt(event: InspectionEvent): void {
+    if (event.type === '@xstate.event' || event.snapshot.status !== 'active') return;
+    this.trackActor(event.sessionId, event.process, event.snapshot.value);
+    this.getOrAddProcess(event.process).runId = parseEventRun(event);
+  }
+
   end(): void {
     this.ended = true;
     this.timer?.cancel();

@@ -13,6 +13,7 @@ import { reservePortOffset } from '../support/nats-server.ts';
 import { longMasterSessionEnv, requestJson, startCluster, type TestCluster } from './harness.ts';
 import { clusterCases, failoverCase } from './web-ui/cluster-cases.ts';
 import type { Fixture } from './web-ui/fixture.ts';
+import { outageCases } from './web-ui/outage-cases.ts';
 import { serverCases } from './web-ui/server-cases.ts';
 import { serviceCases } from './web-ui/service-cases.ts';
 import { taskCases } from './web-ui/task-cases.ts';
@@ -30,7 +31,13 @@ describe('the web UI', () => {
     // Instances listen on their ports, and the default ones may be in the ephemeral range.
     const firstPort = TASK_PORT_BASE + (await reservePortOffset(TASK_PORTS, [TASK_PORT_BASE]));
     const taskPorts = `${firstPort}-${firstPort + TASK_PORTS - 1}`;
-    cluster = await startCluster({ agents: 1, http: true, taskPorts, env: longMasterSessionEnv });
+    cluster = await startCluster({
+      agents: 1,
+      http: true,
+      taskPorts,
+      env: longMasterSessionEnv,
+      inspectsChildren: true,
+    });
     const { transport } = await connectTransport({
       url: cluster.natsUrl,
       role: 'client',
@@ -76,6 +83,7 @@ describe('the web UI', () => {
   clusterCases(() => fixture);
   taskCases(() => fixture);
   describe('services', () => serviceCases(() => fixture));
+  outageCases(() => fixture);
 
   test('the inspector shows a master failover', { timeout: 180_000 }, async () => {
     const page = await browser.newPage();

@@ -20,8 +20,9 @@ import { findOverlaps } from '../testing/overlaps.ts';
 import { everythingMachine } from '../testing/scenarios.ts';
 import type { Box, Geometry } from './geometry.ts';
 import { roundedPath } from './geometry.ts';
-import { type Elk, type Layouts, layOut, pickLayout } from './layout.ts';
+import { type Elk, type Layouts, layOut, pickLayout, readableScale } from './layout.ts';
 import { fonts, type MeasureText } from './sizes.ts';
+import { focusView } from './view.ts';
 
 // ELK's types describe a CommonJS module.
 const ElkConstructor = ElkModule as unknown as new () => Elk;
@@ -142,6 +143,28 @@ test('picks the brief layout if the full one would be unreadable, unless full de
   expect(pickLayout(layouts, 'full', 3000, 300).direction).toBe('RIGHT');
   expect(pickLayout(layouts, 'full', 400, 3000).direction).toBe('DOWN');
 });
+
+test.each([
+  [990, 510],
+  [376, 500],
+  [320, 230],
+])(
+  'in %d by %d, each state of a task is readable and in view when it is active',
+  async (width, height) => {
+    const geometry = pickLayout(await layOutAll(taskMachine), 'auto', width, height);
+    for (const box of geometry.nodes.filter(({ node }) => node.children.length === 0)) {
+      const { scale, x, y } = focusView(geometry, { width, height }, new Set([box.node.path]));
+      expect(scale).toBeGreaterThanOrEqual(readableScale);
+      const shown = {
+        x: x + box.x * scale,
+        y: y + box.y * scale,
+        width: box.width * scale,
+        height: box.height * scale,
+      };
+      expect(isInside(shown, { x: 0, y: 0, width, height }), box.node.path).toBe(true);
+    }
+  },
+);
 
 test('rounds corners as far as the segments allow', () => {
   const path = roundedPath([

@@ -35,19 +35,19 @@ export function fitView(content: Size, size: Size): View {
 }
 
 /**
- * Returns the whole chart if it is readable. Otherwise returns a readable part, with the active
- * state and as much of its neighbours as fits.
+ * Returns the whole chart if it is readable. Otherwise returns a readable part, around the
+ * active state and, if they fit, its neighbours.
  */
 export function focusView(geometry: Geometry, size: Size, activePaths: ReadonlySet<string>): View {
   const fitted = fitView(geometry, size);
   if (fitted.scale >= readableScale) return fitted;
   const { nodes, edges } = geometry;
   const active = nodes.filter(({ node }) => activePaths.has(node.path) && !node.children.length);
-  const neighbours = nodes.filter(({ node }) =>
+  const isActive = (path: string) => active.some(({ node }) => node.path === path);
+  const neighbours = nodes.filter(({ node: { path } }) =>
     edges.some(
       ({ edge: { from, to } }) =>
-        (to === node.path && activePaths.has(from)) ||
-        (from === node.path && active.some((leaf) => leaf.node.path === to)),
+        (to === path && isActive(from)) || (from === path && isActive(to)),
     ),
   );
   const scale = readableScale;
@@ -61,8 +61,9 @@ export function focusView(geometry: Geometry, size: Size, activePaths: ReadonlyS
     if (length <= room) return (room - length) / 2;
     if (active.length === 0) return margin;
     const [first = 0, last = 0] = span([...active, ...neighbours]);
-    const centred = clamp((room - first - last) / 2, room - length - endMargin, margin);
     const [start = 0, end = 0] = span(active);
+    const middle = last - first <= room ? (first + last) / 2 : (start + end) / 2;
+    const centred = clamp(room / 2 - middle, room - length - endMargin, margin);
     return clamp(centred, margin - start, room - endMargin - end);
   };
   return { scale, x: place('x', 'width', margin), y: place('y', 'height', toolsHeight) };

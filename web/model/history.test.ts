@@ -155,6 +155,18 @@ test('skips replayed events after a reconnect', () => {
   ]);
 });
 
+test("skips another server's report of a silence that has ended since", () => {
+  const history = new History();
+  const past = [actor(1, 'coordinator.1', 'x'), moved(9, 'coordinator.1', 'E', 'y')];
+  history.add(past);
+  history.resume();
+  const silent = (at: number) => moved(at, 'coordinator.1', 'SILENT', 'y', { status: 'stopped' });
+  history.add([past[0]!, silent(5), past[1]!]);
+  expect(isGone(history.steps.at(-1)!)).toBe(false);
+  history.add([silent(10)]);
+  expect(isGone(history.steps.at(-1)!)).toBe(true);
+});
+
 test('accepts new events after a reconnect from a process whose clock is behind', () => {
   const history = new History();
   // Both started in the same millisecond, so their run ids are equal.

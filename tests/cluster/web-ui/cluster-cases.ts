@@ -141,7 +141,7 @@ export function clusterCases(fixture: () => Fixture): void {
 /** Must run last, because it leaves the cluster without a quorum. */
 export function failoverCase(fixture: () => Fixture): void {
   test(
-    'fails over to the next master, and reports a lost connection and a missing leader',
+    'fails over to the next master, and reports a lost connection and a lost quorum',
     testOptions,
     async () => {
       const { cluster, open } = fixture();
@@ -150,15 +150,19 @@ export function failoverCase(fixture: () => Fixture): void {
       await see('Standby');
       await page.evaluate('window.isSamePage = true');
       await cluster.kill('master-1');
-      await see('master-2 Leader since');
+      await see('Leader since', 'tr:has([title^="master.master-2"])');
+      await see('master-1 exited: stopped by its supervisor');
       await cluster.kill('master-2');
       await see('Connection lost since');
-      await see('3 of 3 reachable');
+      await see('3 of 3 reachable', '.panel.outdated');
       // Without a quorum the master serves the web UI but cannot become leader.
       await Promise.all(['coord-1', 'coord-2'].map((coord) => cluster.kill(coord)));
       cluster.start('master-2');
-      await see('No leading master since');
-      await see('Live', '.connection-status');
+      await see('or earlier. coord-1 and coord-2 do not answer.', '.notice');
+      await see('Outage', '.connection-status');
+      await see('Waiting for the quorum');
+      // The page remembers what the restarted master has not seen.
+      await see('master-2 serves as the leading master');
       expect(await page.evaluate('window.isSamePage')).toBe(true);
     },
   );

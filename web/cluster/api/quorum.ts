@@ -19,6 +19,7 @@ import {
 import { repeat } from './use-request.ts';
 
 const POLL_INTERVAL_MS = 1_000;
+const CONNECT_TIMEOUT_MS = 5_000;
 
 /** Undefined while the connected master cannot tell. */
 export const quorum = signal<QuorumView | undefined>(undefined);
@@ -71,12 +72,13 @@ function continueHistory(before: QuorumView, view: QuorumView): QuorumView {
 
 /** A master records only after a page has connected to it. The next one must see this one fail. */
 async function startOtherRecordings(): Promise<void> {
-  const { masters, masterId: connected } = session.peek()!;
+  const { masters = [], masterId: connected } = session.peek() ?? {};
   for (const { masterId, hosts } of masters)
     for (const host of masterId === connected ? [] : hosts) {
       const { url, handshake } = getSocketTarget(relayPath, host);
       const socket = new WebSocket(url);
       socket.onopen = () => socket.send(JSON.stringify(handshake));
       socket.onmessage = () => socket.close();
+      setTimeout(() => socket.close(), CONNECT_TIMEOUT_MS);
     }
 }

@@ -48,9 +48,9 @@ function Coords({ result }: { result: RequestState<QuorumView> }): VNode {
     const behind = report && newest - report.decidedUpTo;
     const progress = report && `Ballot ${report.ballot}, zxid 0x${report.zxid.toString(16)}`;
     return html`<tr key=${actor}>
-      <td><b>${name}</b>${!isVoter && html` <small>non-voting</small>`}<small class="address">${report?.clientAddress}</small></td>
+      <td><b>${name}</b>${!isVoter && html` <small>non-voting</small>`}<small class="address wide-only">${report?.clientAddress}</small></td>
       ${renderCells(coord, report?.role)}
-      <td class="right" data-label="Commit index" title=${progress}>${behind ? html`<small>${formatNumber(behind)} behind\u00a0</small>` : ''}${report ? formatNumber(report.decidedUpTo) : '–'}</td>
+      <td class="right wide-only" title=${progress}>${behind ? html`<small>${formatNumber(behind)} behind</small> ` : ''}${report ? formatNumber(report.decidedUpTo) : '–'}</td>
       <td class="right"><${ChartLink} of=${[actor]} /></td>
     </tr>`;
   };

@@ -63,12 +63,18 @@ export class EventHub {
   /** `earlier` has events that were recorded before this hub existed. */
   constructor(options: EventHubOptions, earlier?: ReplayBuffer) {
     this.options = options;
-    for (const text of earlier?.texts() ?? []) this.serverBuffer.add(JSON.parse(text).event, text);
     this.inspection = new InspectionListener({
       ...options,
       onEvent: (event) => this.handleEvent(event),
       onErrorChange: (message) => this.handleWarning(message),
     });
+    const lastEvents = new Map<string, InspectionEvent>();
+    for (const text of earlier?.texts() ?? []) {
+      const { event } = JSON.parse(text) as { event: InspectionEvent };
+      this.serverBuffer.add(event, text);
+      lastEvents.set(event.sessionId, event);
+    }
+    for (const event of lastEvents.values()) this.inspection.adopt(event);
     this.watchAll();
     this.heartbeat = options.clock.after(HEARTBEAT_MS, () => this.pingClients());
   }

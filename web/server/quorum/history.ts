@@ -98,7 +98,7 @@ export class QuorumHistory {
       else if (askedAtMs > (server.downNoticedMs ?? 0)) this.markUp(server, nowMs);
     }
     const hasLeader = reports.some(({ role }) => role === 'leading');
-    if (!hasLeader || this.getFailureTolerance() < 0) this.beginPause(askedAtMs);
+    if (!hasLeader || this.getFailureTolerance(reports) < 0) this.beginPause(askedAtMs);
     else if (this.pause !== undefined && askedAtMs > this.pause.atMs) this.endPause(askedAtMs);
   }
 
@@ -119,7 +119,7 @@ export class QuorumHistory {
       recordedSinceMs: this.recordedSinceMs,
       coords,
       masters,
-      failureTolerance: this.getFailureTolerance(),
+      failureTolerance: this.getFailureTolerance(coords.flatMap(({ report }) => report ?? [])),
       writesPausedSinceMs: this.pause?.atMs,
       entries: this.entries
         .filter((entry) => entry === this.pause || entry.atMs + (entry.lastedMs ?? 0) >= oldestMs)
@@ -223,8 +223,15 @@ export class QuorumHistory {
   }
 
   private beginPause(atMs: number): void {
-    const last = this.entries.findLast(({ kind }) => kind === 'paused');
-    if (this.pause !== undefined || (last && atMs < last.atMs + last.lastedMs!)) return;
+    const last = this.entries.findLast(
+      ({ kind, lastedMs }) => kind === 'paused' && lastedMs !== undefined,
+    );
+    if (last !== undefined && atMs < last.atMs + last.lastedMs!) return;
+    if (this.pause !== undefined) {
+      // A query ends late if a coord is silent, so it may show an earlier start than an event.
+      this.pause.atMs = Math.min(this.pause.atMs, atMs);
+      return;
+    }
     this.pause = this.append({ kind: 'paused', atMs, charts: this.getCoordCharts(atMs) });
     // A query waits for a silent leader, and the others may elect the next one meanwhile.
     if (this.resumedAtMs > atMs) this.endPause(this.resumedAtMs);
@@ -250,12 +257,11 @@ export class QuorumHistory {
     return leaders.length === 1 && leaders[0] === server;
   }
 
-  private getFailureTolerance(): number {
+  private getFailureTolerance(reports: readonly CoordReport[]): number {
     const { members } = this.membership;
-    const voting = members.filter((id) => {
-      const role = this.findReport(id)?.role;
-      return role !== undefined && !ROLES_WITHOUT_VOTE.includes(role);
-    });
+    const voting = reports.filter(
+      ({ id, role }) => members.includes(id) && !ROLES_WITHOUT_VOTE.includes(role),
+    );
     return voting.length - Math.floor(members.length / 2) - 1;
   }
 

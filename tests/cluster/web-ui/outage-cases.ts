@@ -1,0 +1,103 @@
+/** Browser tests of what the pages say while servers are killed and paused. */
+import type { Page } from 'puppeteer-core';
+import { expect, onTestFinished, test } from 'vitest';
+import { longTimeout } from '../harness.ts';
+import { type Fixture, testOptions } from './fixture.ts';
+
+const laptop = { width: 1280, height: 800 };
+
+/** Counts the entries of the Quorum page that contain the text. */
+const countEntries = (page: Page, text: string) =>
+  page.$$eval(
+    '.recent-events li',
+    (entries, wanted) => entries.filter((entry) => entry.textContent.includes(wanted)).length,
+    text,
+  );
+
+async function seeState(page: Page, actor: string, state: string): Promise<void> {
+  const charts = await page.waitForFrame((frame) => frame.url().endsWith('/web/'));
+  await charts.waitForSelector(`[data-session^="${actor}"] .is-highlighted[data-path$="${state}"]`);
+}
+
+export function outageCases(fixture: () => Fixture): void {
+  /** Pauses the processes, and returns a function that resumes them. */
+  function pauseProcesses(...names: string[]): () => void {
+    const send = (signal: NodeJS.Signals) => {
+      for (const name of names) fixture().cluster.signal(name, signal);
+    };
+    send('SIGSTOP');
+    onTestFinished(() => send('SIGCONT'));
+    return () => send('SIGCONT');
+  }
+
+  test('every kill of a coord is listed, and opens its statechart', testOptions, async () => {
+    const { cluster, open } = fixture();
+    const { page, see, press, reload } = await open('#/quorum', laptop);
+    await see('3 of 3 reachable');
+    const leader = await cluster.leadingCoord();
+    await see('Leader since', `tr:has(a[href$="coordinator.${leader.slice(-1)}"])`);
+    const starts = await countEntries(page, `${leader} started`);
+    for (const kills of [1, 2]) {
+      cluster.signal(leader, 'SIGKILL');
+      await expect
+        .poll(() => countEntries(page, `${leader} started`), longTimeout)
+        .toBeGreaterThanOrEqual(starts + kills);
+      expect(await countEntries(page, `${leader} exited: SIGKILL`)).toBe(kills);
+    }
+    await see('Writes paused for');
+    await see('was elected leader', '.recent-events a');
+    await see('3 of 3 reachable');
+    await see(', SIGKILL', '[data-label="Last exit"]');
+    await press(`${leader} exited: SIGKILL`);
+    await seeState(page, `child.${leader}`, 'backingOff');
+    await reload();
+    await seeState(page, `child.${leader}`, 'backingOff');
+    const charts = await page.waitForFrame((frame) => frame.url().endsWith('/web/'));
+    await charts.click('button.live');
+    await seeState(page, `child.${leader}`, 'running');
+    await page.evaluate('history.back()');
+    await seeState(page, `child.${leader}`, 'backingOff');
+    await page.evaluate('history.back()');
+    await see('Recent events');
+  });
+
+  test('without a quorum every page says so, and marks its old data', testOptions, async () => {
+    const { cluster, open } = fixture();
+    await cluster.waitUntilHealthy();
+    const { page, see, press, violations } = await open('#/overview', laptop);
+    await see('of 1 agent active', '.summary');
+    const resume = pauseProcesses('coord-1', 'coord-2');
+    await see('No quorum since', '.notice');
+    await see('coord-1 and coord-2 do not answer. Running tasks and services continue', '.notice');
+    await see('s old', '.panel.problems.outdated .age');
+    await see('s old', '.connection-status');
+    expect(await violations()).toEqual([]);
+    await press('Details');
+    await see('1 of 3 reachable. coord-1 and coord-2 do not answer. The quorum is lost.');
+    await see('Writes are paused');
+    await page.setViewport({ width: 390, height: 780 });
+    expect(await violations()).toEqual([]);
+    resume();
+    await see('3 of 3 reachable');
+    await see('coord-1 answers again after');
+    await page.select('.top select', 'overview');
+    await see('of 1 agent active', '.summary');
+    await see('Live', '.connection-status');
+    await page.waitForSelector('.notice, .outdated', { hidden: true });
+  });
+
+  test('a stalled master is listed as silent by the next one', testOptions, async () => {
+    const { cluster, open } = fixture();
+    await cluster.waitUntilHealthy();
+    const { see } = await open('#/quorum', laptop);
+    const row = 'tr:has([title^="master.master-1"])';
+    await see('connected', row);
+    const resume = pauseProcesses('master-1');
+    await see('Silent since', row);
+    await see('master-1 stopped answering');
+    await see('Leader since', 'tr:has([title^="master.master-2"])');
+    resume();
+    await see('master-1 answers again after');
+    await see('Standby', row);
+  });
+}
