@@ -73,6 +73,8 @@ function continueHistory(before: QuorumView, view: QuorumView): QuorumView {
 /** A master records only after a page has connected to it. The next one must see this one fail. */
 async function startOtherRecordings(): Promise<void> {
   const { masters = [], masterId: connected } = session.peek() ?? {};
+  // A master that is missing from its own list cannot tell which of them share its host.
+  if (!masters.some(({ masterId }) => masterId === connected)) return;
   for (const { masterId, hosts } of masters)
     for (const host of masterId === connected ? [] : hosts) {
       const { url, handshake } = getSocketTarget(relayPath, host);
