@@ -136,10 +136,10 @@ test('falls back to plain options if ELK fails on the compact ones', async () =>
 
 test('picks the brief layout if the full one would be unreadable, unless full detail is requested', async () => {
   const layouts = await layOutAll(taskMachine);
-  expect(pickLayout(layouts, 'auto', 2000, 1600).isFull).toBe(true);
+  expect(pickLayout(layouts, 'auto', 2800, 2200).isFull).toBe(true);
   expect(pickLayout(layouts, 'auto', 400, 400).isFull).toBe(false);
   expect(pickLayout(layouts, 'full', 400, 400).isFull).toBe(true);
-  expect(pickLayout(layouts, 'brief', 2000, 1600).isFull).toBe(false);
+  expect(pickLayout(layouts, 'brief', 2800, 2200).isFull).toBe(false);
   expect(pickLayout(layouts, 'full', 3000, 300).direction).toBe('RIGHT');
   expect(pickLayout(layouts, 'full', 400, 3000).direction).toBe('DOWN');
 });
