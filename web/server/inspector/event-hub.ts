@@ -17,7 +17,7 @@ import { InspectionListener } from '../../../runtime/inspection/listener.ts';
 import { rejectedCode, type Warning, watchedMax } from '../../model/inspector-protocol.ts';
 import { listDefinitions } from './definitions.ts';
 import { Feed } from './feed.ts';
-import { ReplayBuffer } from './replay-buffer.ts';
+import { ReplayBuffer, serverKinds, serverReplayLimits } from './replay-buffer.ts';
 import { StatelyFilter, toStatelyLeases } from './stately.ts';
 
 export interface EventHubOptions {
@@ -55,17 +55,26 @@ export class EventHub {
   private readonly options: EventHubOptions;
   private readonly inspection: InspectionListener;
   private readonly replayBuffer = new ReplayBuffer();
+  private readonly serverBuffer = new ReplayBuffer(serverReplayLimits);
   private readonly clients = new Set<Client>();
   private warning: string | undefined;
   private heartbeat: Timer;
 
-  constructor(options: EventHubOptions) {
+  /** `earlier` has events that were recorded before this hub existed. */
+  constructor(options: EventHubOptions, earlier?: ReplayBuffer) {
     this.options = options;
     this.inspection = new InspectionListener({
       ...options,
       onEvent: (event) => this.handleEvent(event),
       onErrorChange: (message) => this.handleWarning(message),
     });
+    const lastEvents = new Map<string, InspectionEvent>();
+    for (const text of earlier?.texts() ?? []) {
+      const { event } = JSON.parse(text) as { event: InspectionEvent };
+      this.serverBuffer.add(event, text);
+      lastEvents.set(event.sessionId, event);
+    }
+    for (const event of lastEvents.values()) this.inspection.adopt(event);
     this.watchAll();
     this.heartbeat = options.clock.after(HEARTBEAT_MS, () => this.pingClients());
   }
@@ -76,7 +85,8 @@ export class EventHub {
     const definitions = listDefinitions();
     client.feed.sendNow({ hello: { cluster, version, nowMs: clock.wallMs(), definitions } });
     this.sendWarning(client);
-    for (const text of this.replayBuffer.texts()) client.feed.add(text);
+    for (const buffer of [this.serverBuffer, this.replayBuffer])
+      for (const text of buffer.texts()) client.feed.add(text);
     socket.on('message', (data) => {
       const requested = parseWatchRequest(data);
       if (typeof requested === 'string') {
@@ -129,7 +139,8 @@ export class EventHub {
 
   private handleEvent(event: InspectionEvent): void {
     const text = serializeItem(event);
-    this.replayBuffer.add(event, text);
+    const isServer = serverKinds.some((kind) => event.sessionId.startsWith(`${kind}.`));
+    (isServer ? this.serverBuffer : this.replayBuffer).add(event, text);
     for (const { feed, filter } of this.clients)
       if (filter === undefined) feed.add(text);
       else if (filter.accepts(event)) feed.add(JSON.stringify(event));
@@ -206,6 +217,6 @@ export function parseWatchRequest(data: RawData): readonly InspectStartInput[] |
   });
 }
 
-function serializeItem(event: InspectionEvent): string {
+export function serializeItem(event: InspectionEvent): string {
   return `{"at":${Number(event.createdAt)},"event":${JSON.stringify(event)}}`;
 }
