@@ -1,8 +1,11 @@
 /** Entry point of `mesozoo COMMAND`, loaded by the launcher. */
 
+import { isUtf8 } from 'node:buffer';
+import { readFileSync } from 'node:fs';
 import { isHostStopping } from '#runtime/basics/host-state.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
 import type { Interrupt, Platform } from './core/context.ts';
+import { exitCodes } from './core/exit-codes.ts';
 import { openPipedInput } from './core/input-source.ts';
 import { exitOnOutputError } from './core/output-errors.ts';
 import { createTerminal } from './core/terminal.ts';
@@ -65,6 +68,15 @@ const clusterCommands: CommandTable = {
   join: async () => (await import('./commands/cluster/join.ts')).addJoin,
   leave: async () => (await import('./commands/cluster/leave.ts')).addLeave,
 };
+
+// Node replaces the bytes of an argument that are not UTF-8, so a file's name would become another.
+if (commandLine.includes('\uFFFD') && !isUtf8(readFileSync('/proc/self/cmdline'))) {
+  const word = process.argv.slice(2).findIndex((one) => one.includes('\uFFFD')) + 1;
+  process.stderr.write(
+    `mesozoo: argument ${word} is not UTF-8 text: use a UTF-8 locale, or rename the file that it names\n`,
+  );
+  process.exit(exitCodes.usage);
+}
 
 // No top-level await: the bundle is CommonJS.
 void runCommandLine(process.argv.slice(2), platform, clusterCommands).then((exitCode) => {

@@ -6,6 +6,7 @@ import { Command } from 'commander';
 import { version } from '#runtime/process/version.ts';
 import type { Platform } from './core/context.ts';
 import { errorToExitCode, exitCodes, exitCodesHelp, formatError } from './core/exit-codes.ts';
+import { addOptionChecks } from './core/option-checks.ts';
 import { addClusterOptions } from './core/options.ts';
 import type { CommandDeps } from './core/run-command.ts';
 
@@ -108,6 +109,8 @@ export async function runCommandLine(
       args[0] === 'up'
         ? (await import('#supervisor/start/earlier-release.ts')).readUpArguments(args)
         : args;
+    // The options that an earlier release has saved in a unit must still start it.
+    if (words === args) addOptionChecks(program);
     await program.parseAsync([...words], { from: 'user' });
     return exitCode;
   } catch (error) {

@@ -11,6 +11,7 @@ import { openSasl } from '#runtime/auth/sasl.ts';
 import { followKeyring } from '#runtime/auth/secrets-file.ts';
 import { pauseEventLoop, systemClock } from '#runtime/basics/clock.ts';
 import { systemRandom } from '#runtime/basics/random.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import { measureCoordCapacity } from '#runtime/coord/capacity.ts';
 import { createPeerCheck } from '#runtime/coord/trusted-peers.ts';
 import { startServerReports } from '#runtime/host-report/server.ts';
@@ -27,7 +28,7 @@ import { version } from '#runtime/process/version.ts';
 import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
 import { ClusterFilter } from '../shared/cluster-filter.ts';
-import { redactSecrets } from './api/zookeeper/config/properties.ts';
+import { PROPERTY_COMMENTS, redactSecrets } from './api/zookeeper/config/properties.ts';
 import { developmentDefaults, withPorts } from './api/zookeeper/config/settings.ts';
 import { parseZooCfg } from './api/zookeeper/config/zoo-cfg.ts';
 import { CoordActor } from './server/coord.ts';
@@ -65,7 +66,10 @@ void runProcess({
       }),
     ]);
     const { bootstrapCluster, bootstrapMembers } = config;
-    const zooCfg = config.zooCfg === undefined ? '' : readFileSync(config.zooCfg, 'utf8');
+    const zooCfg =
+      config.zooCfg === undefined
+        ? ''
+        : decodeText(readFileSync(config.zooCfg), config.zooCfg, PROPERTY_COMMENTS);
     const parsed = config.zooCfg === undefined ? undefined : parseZooCfg(zooCfg);
     const settings = withPorts(parsed?.settings ?? developmentDefaults, {
       admin: config.zookeeperAdminPort,

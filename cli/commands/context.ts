@@ -6,6 +6,7 @@
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { decodeSecret } from '#runtime/basics/user-text.ts';
 import {
   type NatsLogin,
   readAddress,
@@ -171,11 +172,10 @@ Examples:
           `the context "${name}" already exists; use --replace to overwrite it`,
         );
       const limit = { bytesMax: limits.secretsBytes, remedy: 'pass only the password or token' };
-      const stdin =
+      const secret =
         options.passwordStdin || options.tokenStdin
-          ? await readInput(deps.platform, '-', limit)
+          ? decodeSecret(await readInput(deps.platform, '-', limit), 'stdin')
           : '';
-      const secret = stdin.toString().replace(/\r?\n$/, '');
       const entry = buildEntry(command, options, secret, env);
       const config = {
         ...file.config,

@@ -14,13 +14,17 @@ export interface InputLimit {
 
 const PIECE_BYTES = 64 * 1024;
 
+export function toInputLabel(path: string): string {
+  return path === '-' ? 'stdin' : path;
+}
+
 /** `-` is stdin. */
 export async function readInput(
   platform: Pick<Platform, 'openStdin'>,
   path: string,
   limit: InputLimit,
 ): Promise<Buffer> {
-  const input = new BoundedInput(path === '-' ? 'stdin' : path, limit);
+  const input = new BoundedInput(toInputLabel(path), limit);
   try {
     for await (const piece of path === '-' ? platform.openStdin() : createReadStream(path))
       if (!input.add(piece)) break;

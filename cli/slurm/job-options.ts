@@ -3,6 +3,7 @@
  * #SBATCH lines.
  */
 import { limits } from '#protocol/core/limits.ts';
+import { COMMENT_LINES, decodeText, decodeVerbatim } from '#runtime/basics/user-text.ts';
 import { readInputSync } from '../core/bounded-input.ts';
 import { failUsage, NO_DEBUG_OUTPUT, type SlurmContext } from './command.ts';
 import { type Option, type Options, readOptions, type Syntax } from './getopt.ts';
@@ -125,7 +126,11 @@ export function refuseHeterogeneousJob([operand = '']: readonly string[]): void 
 export function readOptionFile({ name, value }: Option): string {
   try {
     const file = name === 'export-file' && /^\d+$/.test(value) ? Number(value) : value;
-    return readInputSync(file, { bytesMax: limits.documentBytes, remedy: 'shorten it' }).toString();
+    const bytes = readInputSync(file, { bytesMax: limits.documentBytes, remedy: 'shorten it' });
+    // NUL separates the variables of that file, and their values may have any line ends.
+    return name === 'export-file'
+      ? decodeVerbatim(bytes, value, /\0/g)
+      : decodeText(bytes, value, COMMENT_LINES);
   } catch (error) {
     return failUsage(`Invalid --${name} specification: ${(error as Error).message}`);
   }

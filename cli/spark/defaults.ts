@@ -1,7 +1,12 @@
 /** Reads the settings that spark-submit takes from files. A driver's task depends on some of them. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import {
+  PROPERTY_COMMENTS,
+  parseProperties,
+} from '#actors/coord/api/zookeeper/config/properties.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import type { Platform } from '../core/context.ts';
 import type { SparkArguments } from './arguments.ts';
 
@@ -22,7 +27,9 @@ export function resolveSettings(
   const paths = [...(usesDefaults ? [defaults] : []), ...named];
   const read = (path: string) => {
     try {
-      return parseProperties(readFileSync(path, 'utf8'));
+      return parseProperties(decodeText(readFileSync(path), 'it', PROPERTY_COMMENTS))
+        .filter(({ key }) => key.startsWith('spark.'))
+        .map(({ key, value }) => [key, value] as const);
     } catch (cause) {
       if (path === defaults && (cause as NodeJS.ErrnoException).code === 'ENOENT') return [];
       throw new MesozooError('BAD_ARGUMENT', `cannot read ${path}: ${(cause as Error).message}`, {
@@ -35,11 +42,4 @@ export function resolveSettings(
     ...[...paths, ...listValues('--extra-properties-file')].flatMap(read),
     ...settings,
   ]);
-}
-
-/** Parses Java's format of properties, as far as sizes, names and paths need it. */
-function parseProperties(text: string): [name: string, value: string][] {
-  const lines = text.replace(/^[ \t]*[#!].*/gm, '').replace(/\\\r?\n[ \t]*/g, '');
-  const entries = lines.matchAll(/^[ \t]*(spark\.[^\s=:]+)[ \t]*[=:]?(.*)/gm);
-  return [...entries].map(([, name, value]) => [name!, value!.trim().replace(/\\(.)/g, '$1')]);
 }

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import type { Platform } from '../core/context.ts';
 
 const MAVEN_CENTRAL = 'https://repo.maven.apache.org/maven2';
@@ -16,7 +17,7 @@ export async function fetchArtifact(
 ): Promise<Buffer> {
   const directory = join(env.HOME || getHomeDirectory(), '.m2');
   const [local, settings] = [join(directory, 'repository', path), join(directory, 'settings.xml')];
-  const mirror = existsSync(settings) ? findMirror(readFileSync(settings, 'utf8')) : undefined;
+  const mirror = existsSync(settings) ? findMirror(settings) : undefined;
   const source = existsSync(local) ? local : `${mirror ?? MAVEN_CENTRAL}/${path}`;
   try {
     const bytes = source === local ? readFileSync(local) : await download(source);
@@ -37,8 +38,10 @@ async function download(url: string): Promise<Buffer> {
   return Buffer.from(await response.arrayBuffer());
 }
 
-/** Returns the URL of the first mirror of Maven Central in the text of a settings.xml. */
-function findMirror(settings: string): string | undefined {
+/** Returns the URL of the first mirror of Maven Central in a settings.xml. */
+function findMirror(path: string): string | undefined {
+  // XML may declare another encoding. Only the lines with a URL are used, and those are ASCII.
+  const settings = decodeText(readFileSync(path), path, /^(?!.*<url>).*/gm);
   const mirrors = settings.replace(/<!--.*?-->/gs, '').match(/<mirror>.*?<\/mirror>/gs);
   const mirror = mirrors?.find((text) => {
     const names = /<mirrorOf>(.*?)</s.exec(text)?.[1]?.split(/[\s,]+/) ?? [];

@@ -43,7 +43,7 @@ export class FakeCluster {
   /** The replies to `quorum.state`. */
   coords: readonly CoordReport[] = [];
   reachable = true;
-  stdin = '';
+  stdin: string | Buffer = '';
   env: Record<string, string> = {};
   piped: InputSource | undefined;
   readonly addresses: string[] = [];

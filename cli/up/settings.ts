@@ -2,6 +2,7 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { findIntendedName } from '#protocol/resources/names.ts';
 import { readCredentials } from '#runtime/auth/credentials.ts';
 import { readUnitArguments } from '#supervisor/boot/at-boot.ts';
 import type { DataDirectory } from '#supervisor/config/data-directory.ts';
@@ -27,12 +28,23 @@ export function isUnitStart(data: DataDirectory): boolean {
   );
 }
 
-/** Throws BAD_ARGUMENT. A saved health check that is missing only makes the agent unhealthy. */
+/**
+ * Throws BAD_ARGUMENT. What is saved already must still start: a missing health check only makes the
+ * agent unhealthy, and a misspelled key of zoo.cfg gets a warning.
+ */
 export function assertUsableFiles(
-  { zooCfg, credentials, healthCheck }: UpOptions,
+  { zooCfg, credentials, healthCheck, resources }: UpOptions,
   saved: Settings,
 ): void {
-  if (zooCfg !== undefined) readZooCfgFile(zooCfg);
+  const typo = zooCfg === undefined ? undefined : readZooCfgFile(zooCfg).typo;
+  if (typo !== undefined && zooCfg !== saved.zooCfg) throw new MesozooError('BAD_ARGUMENT', typo);
+  const names = resources === saved.resources ? [] : resources?.match(/[^;:\s]+(?=\s*:)/g);
+  const standard = names?.map(findIntendedName).find(Boolean);
+  if (standard !== undefined)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `--resources is for custom resources, and no task could ask for one that is named like "${standard}": choose another name`,
+    );
   if (credentials !== undefined) readCredentials(credentials);
   if (healthCheck === undefined || healthCheck === saved.healthCheck) return;
   try {

@@ -12,6 +12,7 @@ import { MesozooError } from '../core/errors.ts';
 import { formatDuration } from '../core/format.ts';
 import { limits } from '../core/limits.ts';
 import { canonicalRoleName } from '../resources/mesos-resources.ts';
+import { explainInvalidName, findIntendedName } from '../resources/names.ts';
 import { parseQuota, QUOTA_EXAMPLES } from '../resources/role-quota.ts';
 import { unreachableSeconds } from '../resources/unreachable-wait.ts';
 import type { UserShare } from '../resources/user-share.ts';
@@ -175,14 +176,21 @@ export const policyEndpoints = {
 export const policyRequests = requestSchemas(policyEndpoints);
 export type PolicyReplies = EndpointReplies<typeof policyEndpoints>;
 
-const setRole = z.strictObject({
-  role: settableRole.describe('A path: `team/a` is a child of `team`'),
-  ...roleSettingFields,
-  force: z
-    .boolean()
-    .default(false)
-    .describe('Accept a guarantee that the current agents cannot satisfy'),
-});
+const setRole = z
+  .strictObject({
+    role: settableRole.describe('A path: `team/a` is a child of `team`'),
+    ...roleSettingFields,
+    force: z
+      .boolean()
+      .default(false)
+      .describe('Accept a guarantee that the current agents cannot satisfy'),
+  })
+  .superRefine((role, context) => {
+    for (const [field, value] of Object.entries(role))
+      for (const name of Object.keys((value as { amounts?: object } | null)?.amounts ?? {}))
+        if (findIntendedName(name))
+          context.addIssue({ code: 'custom', path: [field], message: explainInvalidName(name) });
+  });
 const roleChanges = z.strictObject({
   roles: z.array(setRole).max(limits.rolesPerChange).default([]).describe('Validated together'),
   policy: policyRequests.set.optional(),

@@ -51,7 +51,18 @@ function formatIssue(issue: z.core.$ZodIssue, input: unknown): string {
     issue.path[0] === SECRET_VALUE_FIELD ||
     SECRET_FIELDS.some((field) => issue.path.includes(field));
   const suffix = isSecret ? '' : ` (given: ${quoteValue(value)})`;
-  return `the field ${name} is not valid: ${issue.message}${suffix}`;
+  const unit = isTextForNumber(issue) && getFieldUnit(issue.path.at(-1));
+  return `the field ${name} is not valid: ${unit ? `expected a number of ${unit}` : issue.message}${suffix}`;
+}
+
+export function isTextForNumber({ message }: { readonly message: string }): boolean {
+  return message.endsWith('expected number, received string');
+}
+
+/** Only the resources have no unit in their names. */
+export function getFieldUnit(name: PropertyKey | undefined): 'MiB' | 'seconds' | undefined {
+  if (/^(mem|disk)$|MiB$/.test(String(name))) return 'MiB';
+  return String(name).endsWith('Seconds') ? 'seconds' : undefined;
 }
 
 /** Drops zod's "received undefined", which repeats that the field is missing. */

@@ -37,8 +37,22 @@ const misspellings: Readonly<Record<string, string>> = {
   port: 'ports',
 };
 
+/**
+ * Returns the standard name that a custom one was meant to be, as with `CPUs`, `num_gpus` or `mem_mb`.
+ * Stored records and agents may have such names, so only what a user hands in is checked.
+ */
+export function findIntendedName(name: string): string | undefined {
+  if (standardNames.has(name)) return undefined;
+  const word = name
+    .toLowerCase()
+    .replace(/[._-]/g, '')
+    .replace(/^(num|n|v(?=c))|(count|[kmgt]i?b)$/g, '');
+  if (standardNames.has(word)) return word;
+  return Object.hasOwn(misspellings, word) ? misspellings[word] : undefined;
+}
+
 export function explainInvalidName(name: string): string {
-  const intended = Object.hasOwn(misspellings, name) ? misspellings[name] : undefined;
+  const intended = findIntendedName(name);
   if (intended !== undefined) return `write ${JSON.stringify(intended)}`;
   return CUSTOM_NAME.test(name)
     ? 'the name is reserved'

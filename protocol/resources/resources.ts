@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import {
   explainInvalidName,
+  findIntendedName,
   isCustomName,
   type ScalarName,
   scalarNames,
@@ -52,7 +53,7 @@ export const resourceRequest = z
   .catchall(requestedAmount(limits.memMiBMax))
   .superRefine((request, context) => {
     for (const name of listCustomNames({ cpus: 0, mem: 0, ...request }))
-      if (!isCustomName(name))
+      if (!isCustomName(name) || findIntendedName(name))
         context.addIssue({
           code: 'unrecognized_keys',
           keys: [name],

@@ -12,6 +12,7 @@ import {
   localFile,
   schemaLocation,
 } from '../tasks/job-file.ts';
+import { allowUnits } from '../tasks/text/field-units.ts';
 import { serviceSpec } from './service-spec.ts';
 import { serviceSchedules } from './spec/commands.ts';
 import { applicationName, serviceName } from './spec/names.ts';
@@ -69,7 +70,7 @@ export function buildApplicationSchema<Service extends z.ZodType>(service: Servi
 /** Generates JSON Schema draft 7, in which both forms share the definitions of the fields. */
 export function serviceJsonSchema(): object {
   const convert = (schema: z.ZodType) =>
-    z.toJSONSchema(schema, { io: 'input', target: 'draft-7', unrepresentable: 'any' });
+    allowUnits(z.toJSONSchema(schema, { io: 'input', target: 'draft-7', unrepresentable: 'any' }));
   const { $schema, properties } = convert(serviceFields);
   const { name, ...unnamed } = Object.fromEntries(
     Object.keys(properties!).map((field) => [field, { $ref: `#/definitions/${field}` }]),

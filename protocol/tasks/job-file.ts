@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import { dependency, submitRequest } from './task-request.ts';
+import { allowUnits } from './text/field-units.ts';
 
 const { name } = submitRequest.shape;
 
@@ -79,11 +80,7 @@ export function jobJsonSchema(): object {
 export function toEditorSchema(title: string, file: z.ZodType): object {
   return {
     title,
-    ...z.toJSONSchema(file, {
-      io: 'input',
-      target: 'draft-7',
-      unrepresentable: 'any',
-    }),
+    ...allowUnits(z.toJSONSchema(file, { io: 'input', target: 'draft-7', unrepresentable: 'any' })),
     patternProperties: { [extensionKey.source]: {} },
   };
 }

@@ -7,6 +7,7 @@ import { resolve } from 'node:path';
 import { z } from 'zod';
 import type { Credential } from '#actors/shared/http/passwords.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { COMMENT_LINES, decodeText } from '../basics/user-text.ts';
 
 const credentialsFile = z.object({
   credentials: z
@@ -25,9 +26,11 @@ export function readCredentials(location: string): readonly Credential[] {
   let reason =
     'must contain {"credentials": [{"principal": "NAME", "secret": "PASSWORD"}]} or lines of "NAME PASSWORD", with at least one entry and no ":" in a name';
   try {
-    const { data } = credentialsFile.safeParse(parseContent(readFileSync(path, 'utf8').trim()));
+    const text = decodeText(readFileSync(path), `--credentials: ${path}`, COMMENT_LINES);
+    const { data } = credentialsFile.safeParse(parseContent(text.trim()));
     if (data !== undefined) return data.credentials;
   } catch (error) {
+    if (error instanceof MesozooError) throw error;
     if (!(error instanceof SyntaxError))
       reason = `cannot be read (${(error as NodeJS.ErrnoException).code})`;
   }

@@ -4,7 +4,11 @@ import type { SaslSettings } from '#actors/coord/api/zookeeper/config/settings.t
 import { type JaasLogin, parseJaas } from '#actors/coord/api/zookeeper/sasl/jaas.ts';
 import type { Gss } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { decodeText } from '../basics/user-text.ts';
 import { openGss } from './gss/acceptor.ts';
+
+/** Those that begin a line, which cannot be part of a quoted password. */
+const COMMENTS = /^[ \t]*(\/\/.*|\/\*[\s\S]*?\*\/)/gm;
 
 export interface Sasl {
   /** Passwords by user name, for DIGEST-MD5. */
@@ -27,7 +31,7 @@ export function openSasl(settings: SaslSettings): Sasl {
 
 function readLogin({ configPath, section }: SaslSettings): JaasLogin {
   try {
-    return parseJaas(readFileSync(configPath, 'utf8'), section);
+    return parseJaas(decodeText(readFileSync(configPath), 'the file', COMMENTS), section);
   } catch (cause) {
     const key = 'java.security.auth.login.config';
     const message = `zoo.cfg: ${key}: ${configPath}: ${(cause as Error).message}`;

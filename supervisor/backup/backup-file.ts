@@ -36,6 +36,8 @@ const manifestSchema = z.object({
   historyBytes: z.int().min(0),
   /** From `encryptSecrets`. Absent if the secrets were left out. */
   secrets: z.base64().optional(),
+  /** Absent if a release up to 1.4 has taken the passphrase from its file without decoding it. */
+  isPassphraseText: z.literal(true).optional(),
   /** After a rotation: `hashSecret` of the last generation that may have sealed any of the data. */
   newestSecretSha256: z.string().optional(),
 });
@@ -44,7 +46,7 @@ export type Manifest = z.infer<typeof manifestSchema>;
 export const hashSecret = (secret: string) => createHash('sha256').update(secret).digest('hex');
 
 export interface BackupContent
-  extends Pick<Manifest, 'clusterId' | 'secrets' | 'newestSecretSha256'> {
+  extends Pick<Manifest, 'clusterId' | 'secrets' | 'isPassphraseText' | 'newestSecretSha256'> {
   readonly image: StateImage;
   readonly taskSecrets: TaskSecrets;
   /** A SQLite file that nobody writes. */

@@ -29,10 +29,11 @@ import { HISTORY_FILE, HistoryDatabase } from '#runtime/storage/history/database
 import { DataDirectory } from '../config/data-directory.ts';
 import { replaceEntries, resumeReplacement, STAGING } from '../config/replacement.ts';
 import { bootstrapCluster } from '../install/compose/bootstrap.ts';
-import { readBackup } from './backup-file.ts';
+import { type Manifest, readBackup } from './backup-file.ts';
 import { ComposeVolumes } from './compose-volumes.ts';
 import { readNewestState } from './coord-files.ts';
 import { writeQuorum } from './new-quorum.ts';
+import { decryptSecrets, encryptSecrets } from './passphrase.ts';
 import { recoverQuorum } from './recover.ts';
 import { chooseSecrets, readBackupSecrets, restoreBackup } from './restore.ts';
 import { type SaveOptions, saveBackup } from './save.ts';
@@ -102,12 +103,37 @@ test('only the passphrase opens the secrets', async () => {
   writeFileSync(at('pass'), 'the right passphrase');
   await save({ passphraseFile: at('pass') });
   expect(readFileSync(at('file'), 'latin1')).not.toContain(data.loadSecrets().system);
-  const open = (passphrase: string) => {
+  const open = (passphrase: string | Buffer) => {
     writeFileSync(at('pass'), passphrase);
     return readBackupSecrets(readBackup(at('file')), { passphraseFile: at('pass') });
   };
   expect(open('the right passphrase\n')).toEqual(data.loadSecrets());
   expect(() => open('the wrong passphrase')).toThrow('does not decrypt');
+  expect(open(Buffer.from('\uFEFFthe right passphrase\r\n', 'utf16le'))).toEqual(
+    data.loadSecrets(),
+  );
+});
+
+test.each([
+  [Buffer.from('ein grüner Schlüssel', 'latin1'), 'is not UTF-8 text'],
+  [Buffer.from('\uFEFFshort\r\n', 'utf16le'), 'at least 12 characters'],
+])('a new backup refuses the passphrase %j', async (bytes, message) => {
+  writeFileSync(at('pass'), bytes);
+  await expect(save({ passphraseFile: at('pass') })).rejects.toThrow(message);
+});
+
+test.each([
+  ['its file', Buffer.from('ein grüner Schlüssel', 'latin1'), undefined],
+  ['the typed text', Buffer.from('\uFEFFcorrect horse battery\r\n'), 'correct horse battery\n'],
+  [
+    'the typed text',
+    Buffer.from('\uFEFFcorrect horse battery\r\n', 'utf16le'),
+    'correct horse battery',
+  ],
+])('a backup of release 1.4 opens with %s', (_, saved, typed) => {
+  const secrets = encryptSecrets(data.loadSecrets(), saved.toString().split(/\r?\n/)[0]!);
+  writeFileSync(at('pass'), typed ?? saved);
+  expect(decryptSecrets({ secrets } as Manifest, at('pass'))).toEqual(data.loadSecrets());
 });
 
 test('a restore needs the secrets of that cluster, and an empty directory', async () => {

@@ -2,8 +2,12 @@
 
 import { createCipheriv, createDecipheriv, randomBytes, scryptSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { listEarlierPassphrases } from '#formats/backup.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { succeeds, tryRead } from '#runtime/basics/try-read.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import { parseSecrets, type Secrets } from '../config/data-directory.ts';
+import type { Manifest } from './backup-file.ts';
 import { withFileErrors } from './file-errors.ts';
 
 const SALT_BYTES = 16;
@@ -14,8 +18,11 @@ const PASSPHRASE_LENGTH_MIN = 12;
 
 /** Returns the file's first line. Throws BAD_ARGUMENT or DISK_FAILED. */
 export function readPassphrase(path: string): string {
-  const text = withFileErrors(`read ${path}`, () => readFileSync(path, 'utf8'));
-  const passphrase = text.split(/\r?\n/)[0]!.normalize();
+  return decodePassphrase(readFile(path), path);
+}
+
+function decodePassphrase(bytes: Buffer, path: string): string {
+  const passphrase = decodeText(bytes, path, /\n.*/gs).split('\n')[0]!.normalize();
   if (passphrase.length >= PASSPHRASE_LENGTH_MIN) return passphrase;
   throw new MesozooError(
     'BAD_ARGUMENT',
@@ -31,22 +38,28 @@ export function encryptSecrets(secrets: Secrets, passphrase: string): string {
   return Buffer.concat([salt, ...ciphertext, cipher.getAuthTag()]).toString('base64');
 }
 
-/** Throws BAD_BACKUP for a wrong passphrase. */
-export function decryptSecrets(encrypted: string, passphrase: string): Secrets {
-  const bytes = Buffer.from(encrypted, 'base64');
+/** Throws BAD_BACKUP for a wrong passphrase, and as `readPassphrase` does. */
+export function decryptSecrets({ secrets, isPassphraseText }: Manifest, path: string): Secrets {
+  // Read only once, because the file may be a pipe.
+  const file = readFile(path);
+  const decode = () => decodePassphrase(file, path);
+  const passphrases = isPassphraseText ? [decode()] : listEarlierPassphrases(file, tryRead(decode));
+  const bytes = Buffer.from(secrets!, 'base64');
   const salt = bytes.subarray(0, SALT_BYTES);
-  const decipher = createDecipheriv('aes-256-gcm', ...deriveKeyAndNonce(passphrase, salt));
-  const plaintext = decipher.update(bytes.subarray(SALT_BYTES, -TAG_BYTES));
-  try {
-    decipher.setAuthTag(bytes.subarray(-TAG_BYTES)).final();
-  } catch (cause) {
-    throw new MesozooError(
-      'BAD_BACKUP',
-      "the passphrase does not decrypt the backup's secrets: use the one that it was saved with",
-      { cause },
-    );
+  for (const passphrase of passphrases) {
+    const decipher = createDecipheriv('aes-256-gcm', ...deriveKeyAndNonce(passphrase, salt));
+    const plaintext = decipher.update(bytes.subarray(SALT_BYTES, -TAG_BYTES));
+    if (succeeds(() => decipher.setAuthTag(bytes.subarray(-TAG_BYTES)).final()))
+      return parseSecrets(plaintext.toString(), 'the backup');
   }
-  return parseSecrets(plaintext.toString(), 'the backup');
+  throw new MesozooError(
+    'BAD_BACKUP',
+    "the passphrase does not decrypt the backup's secrets: use the one that it was saved with",
+  );
+}
+
+function readFile(path: string): Buffer {
+  return withFileErrors(`read ${path}`, () => readFileSync(path));
 }
 
 function deriveKeyAndNonce(passphrase: string, salt: Buffer): [key: Buffer, nonce: Buffer] {

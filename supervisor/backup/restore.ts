@@ -2,12 +2,13 @@
 
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { parseEnv } from 'node:util';
 import { type StateImage, startNewHistory } from '#actors/coord/znodes/image.ts';
 import { successor } from '#actors/coord/znodes/snapshot/snapshot.ts';
 import { toSuccessorPattern } from '#protocol/agents/agent-ids.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { parseEnvFile } from '#runtime/basics/env-file.ts';
+import { COMMENT_LINES, decodeText } from '#runtime/basics/user-text.ts';
 import { HISTORY_FILE } from '#runtime/storage/history/database.ts';
 import {
   type DataDirectory,
@@ -30,7 +31,7 @@ import {
   whileStopped,
   writeQuorum,
 } from './new-quorum.ts';
-import { decryptSecrets, readPassphrase } from './passphrase.ts';
+import { decryptSecrets } from './passphrase.ts';
 import { writeTaskSecrets } from './task-secrets.ts';
 
 export interface SecretSources {
@@ -45,9 +46,10 @@ export function readBackupSecrets(
   { passphraseFile, secretsFile }: SecretSources,
 ): Secrets {
   if (secretsFile !== undefined) {
-    const text = withFileErrors(`read ${secretsFile}`, () => readFileSync(secretsFile, 'utf8'));
-    const secrets = /^MESOZOO_/m.test(text)
-      ? parseSecretVariables(parseEnv(text), secretsFile)
+    const bytes = withFileErrors(`read ${secretsFile}`, () => readFileSync(secretsFile));
+    const text = decodeText(bytes, secretsFile, COMMENT_LINES);
+    const secrets = /^\s*(export\s+)?MESOZOO_/m.test(text)
+      ? parseSecretVariables(parseEnvFile(text, secretsFile, process.env), secretsFile)
       : parseSecrets(text, secretsFile);
     assertSecretsMatch(image, secrets, secretsFile);
     const needed = manifest.newestSecretSha256;
@@ -59,7 +61,7 @@ export function readBackupSecrets(
     );
   }
   if (manifest.secrets !== undefined && passphraseFile !== undefined)
-    return decryptSecrets(manifest.secrets, readPassphrase(passphraseFile));
+    return decryptSecrets(manifest, passphraseFile);
   throw new MesozooError(
     'BAD_ARGUMENT',
     manifest.secrets === undefined

@@ -84,6 +84,7 @@ export async function saveBackup(
       taskSecrets: readTaskSecrets(data),
       historyPath: isCopied ? historyPath : undefined,
       secrets: passphrase && encryptSecrets(secrets(), passphrase),
+      isPassphraseText: passphrase ? true : undefined,
       newestSecretSha256: secrets().keyring?.known.map(hashSecret).at(-1),
     });
     if (data instanceof ComposeVolumes) inheritOwner(saved);

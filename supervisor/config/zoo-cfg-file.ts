@@ -4,6 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { PROPERTY_COMMENTS } from '#actors/coord/api/zookeeper/config/properties.ts';
 import {
   type IgnoredKey,
   parseZooCfg,
@@ -11,7 +12,8 @@ import {
 } from '#actors/coord/api/zookeeper/config/zoo-cfg.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { openSasl } from '#runtime/auth/sasl.ts';
-import { didYouMean } from '#runtime/basics/suggest.ts';
+import { didYouMean, editDistance } from '#runtime/basics/suggest.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import { buildTlsServerOptions } from '#runtime/net/tls/server-options.ts';
 import { firstPorts, LOOPBACK, type MemberHosts, type MemberPorts } from './member-ports.ts';
 
@@ -19,6 +21,8 @@ export interface ZooCfgFile {
   readonly path: string;
   /** One line for each key that has no effect. */
   readonly warnings: readonly string[];
+  /** The message for an unknown key that is at most one letter away from a known one. */
+  readonly typo: string | undefined;
   /** The ports of member 1. */
   readonly ports: MemberPorts;
   readonly hosts: MemberHosts;
@@ -33,7 +37,7 @@ export interface ZooCfgFile {
 export function readZooCfgFile(path: string, hasExternalNats = false): ZooCfgFile {
   let text: string;
   try {
-    text = readFileSync(path, 'utf8');
+    text = decodeText(readFileSync(path), path, PROPERTY_COMMENTS);
   } catch (cause) {
     throw new MesozooError('BAD_ARGUMENT', `--zoo-cfg: ${(cause as Error).message}`, { cause });
   }
@@ -58,6 +62,7 @@ export function readZooCfgFile(path: string, hasExternalNats = false): ZooCfgFil
   return {
     path: resolve(path),
     warnings: ignored.map(formatIgnoredKey),
+    typo: ignored.filter(isTypo).map(formatIgnoredKey)[0],
     ports: {
       client: settings.clientPort ?? firstPorts.client,
       secure: settings.secure?.port,
@@ -74,6 +79,12 @@ export function readZooCfgFile(path: string, hasExternalNats = false): ZooCfgFil
       servers.flatMap(({ id, clientPort }) => (clientPort === undefined ? [] : [[id, clientPort]])),
     ),
   };
+}
+
+function isTypo({ key, kind }: IgnoredKey): boolean {
+  const simplify = (name: string) => name.toLowerCase().replace(/[._-]/g, '');
+  const isNear = (known: string) => editDistance(simplify(key), simplify(known)) <= 1;
+  return kind === 'unknown' && zooCfgKeys.some(isNear);
 }
 
 function formatIgnoredKey({ key, line, kind, reason }: IgnoredKey): string {

@@ -24,6 +24,7 @@ const getServiceLayer = (path: string) =>
 
 /** For each file of steps, the files that open its store. No other code may know an old format. */
 const STORE_OPENERS: Readonly<Record<string, readonly string[]>> = {
+  'formats/backup.ts': ['supervisor/backup/passphrase.ts'],
   'formats/coord.ts': [
     'actors/coord/log/identity.ts',
     'actors/coord/znodes/codec/entry-codec.ts',

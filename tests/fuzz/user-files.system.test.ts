@@ -19,6 +19,8 @@ import { MultiProgram } from '#cli/slurm/steps/multi-prog.ts';
 import { parseJob } from '#cli/tasks/jobs/job.ts';
 import { formatJoinToken, parseJoinToken } from '#protocol/cluster/join-token.ts';
 import { readCredentials } from '#runtime/auth/credentials.ts';
+import { parseEnvFile } from '#runtime/basics/env-file.ts';
+import { COMMENT_LINES, decodeText } from '#runtime/basics/user-text.ts';
 import { buildTlsServerOptions } from '#runtime/net/tls/server-options.ts';
 import { formatSubjectName } from '#runtime/net/tls/subject-name.ts';
 import { createAuthority, createPkcs12TrustStore, storePassword } from '../support/certificates.ts';
@@ -46,8 +48,14 @@ DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=
 `;
 const JOB = `x-base: &base {command: "true", resources: {cpus: 1, mem: 32}}
 tasks:
-  - {<<: *base, name: a, env: {A: b}}
+  - {<<: *base, name: a, env: {A: b}, timeoutSeconds: 1h}
   - {<<: *base, name: b, dependsOn: [a]}
+`;
+const ENV_FILE = `# comment
+export A=a#b # c
+B="\\n\\0101 \${A:+{\${C:-$A}}} $$"
+C='it\\'s
+two'
 `;
 const SBATCH_OPTIONS = [
   '-J "a b" -N 1-2 -n 2 -c 1 --mem=1G -t 1-02:03:04 -o %x-%5j.out',
@@ -153,6 +161,11 @@ fuzz({
       }),
     errors,
     runs: 60,
+  },
+  'environment file': {
+    samples: [ENV_FILE, Buffer.from(`\uFEFF${ENV_FILE}`, 'utf16le')],
+    parse: (bytes) => parseEnvFile(decodeText(bytes, 'env', COMMENT_LINES), 'env'),
+    errors,
   },
   'sbatch script': {
     samples: SBATCH_OPTIONS.map((options) => `#!/bin/sh\n#SBATCH ${options}\n`),

@@ -8,6 +8,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { formatStandaloneNatsConfig, type NatsLogin } from '#protocol/nats/nats-config.ts';
 import { userPermissions } from '#protocol/nats/permissions.ts';
+import { decodePem } from '#runtime/basics/user-text.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { readAllPages } from '#runtime/nats/pages.ts';
 import { isLoopback } from '#supervisor/hosts/model/ports.ts';
@@ -184,7 +185,10 @@ async function findAddressForOtherMachines(
   const outside = await readExternalAddress(context.connection);
   // On the user's own NATS servers, the only address that we know is the one that we have used.
   const { url, tls } = (await resolveClusterOptions(command, context.env)).address;
-  const found = outside ?? { url, authority: tls?.ca ? readFileSync(tls.ca, 'utf8') : tls?.caPem };
+  const found = outside ?? {
+    url,
+    authority: tls?.ca ? decodePem(readFileSync(tls.ca), tls.ca) : tls?.caPem,
+  };
   const hosts = found.url.split(',').map((one) => one.replace(/^\w+:\/\/|[[\]]|:\d+$/g, ''));
   if (!hosts.every(isLoopback)) return found;
   throw new MesozooError(

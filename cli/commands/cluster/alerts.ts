@@ -11,6 +11,7 @@ import type { ProblemCode } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import { readInput } from '../../core/bounded-input.ts';
 import type { Context } from '../../core/context.ts';
@@ -86,7 +87,7 @@ async function runReceiver(
     throw new MesozooError('BAD_ARGUMENT', '--format belongs to a URL: specify that too');
   const limit = { bytesMax: limits.secretValueBytes, remedy: 'pass only the URL' };
   const url =
-    word === '-' ? new TextDecoder().decode(await readInput(context, word, limit)).trim() : word;
+    word === '-' ? decodeText(await readInput(context, word, limit), 'stdin').trim() : word;
   if (remove || url !== undefined) await call('alert.set', { receiver, url: url ?? null, format });
   const view = test
     ? await call('alert.test', { receiver }, TEST_OPTIONS)

@@ -4,7 +4,9 @@ import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { ConfigChangeReply, ConfigVersionView } from '#protocol/services/config-api.ts';
+import { decodeVerbatim } from '#runtime/basics/user-text.ts';
 import { parseCount } from '../../core/arguments.ts';
+import { readInput, toInputLabel } from '../../core/bounded-input.ts';
 import type { Context } from '../../core/context.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
@@ -13,7 +15,7 @@ import { formatLocalTime } from '../../format/times.ts';
 import type { FollowOptions } from '../../services/follow.ts';
 import { send } from '../../services/requests.ts';
 import { addSubcommand, detachOption, parseNonNegative } from './subcommand.ts';
-import { followConsumers, formatConsumers, readText } from './values.ts';
+import { followConsumers, formatConsumers } from './values.ts';
 
 interface ChangeOptions extends FollowOptions {
   readonly ifVersion?: number;
@@ -146,7 +148,9 @@ async function readValue(context: Context, word?: string, file?: string): Promis
     );
   if (word !== undefined && word !== '-') return word;
   const remedy = "use a service's files or uris instead";
-  return readText(context, word ?? file!, limits.configValueBytes, remedy);
+  const path = word ?? file!;
+  const bytes = await readInput(context, path, { bytesMax: limits.configValueBytes, remedy });
+  return decodeVerbatim(bytes, toInputLabel(path));
 }
 
 /** Follows the deployments that a new value has started, and returns the exit code. */

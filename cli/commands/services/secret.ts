@@ -4,6 +4,8 @@ import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { SecretChangeReply, SecretListEntry } from '#protocol/services/secret-api.ts';
+import { decodeSecret } from '#runtime/basics/user-text.ts';
+import { readInput, toInputLabel } from '../../core/bounded-input.ts';
 import type { Context, Terminal } from '../../core/context.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
@@ -12,7 +14,7 @@ import { formatLocalTime } from '../../format/times.ts';
 import type { FollowOptions } from '../../services/follow.ts';
 import { send } from '../../services/requests.ts';
 import { addSubcommand, detachOption } from './subcommand.ts';
-import { followConsumers, formatConsumers, readText } from './values.ts';
+import { followConsumers, formatConsumers } from './values.ts';
 
 interface SetOptions extends FollowOptions {
   readonly from?: string;
@@ -83,13 +85,11 @@ function addSet(secret: Command, deps: CommandDeps): void {
 /** Throws BAD_ARGUMENT, whose message never contains the value. */
 async function readValue(context: Context, name: string, file = '-'): Promise<string> {
   const { terminal } = context;
-  const text =
+  const limit = { bytesMax: limits.secretValueBytes, remedy: 'a secret cannot be longer' };
+  const value =
     file === '-' && terminal !== undefined
       ? await promptHidden(context, terminal, `Value of ${name}: `)
-      : await readText(context, file, limits.secretValueBytes, 'a secret cannot be longer');
-  // Editors and `echo` end a password with a newline that is not part of it. A text of several
-  // lines is kept as it is, because OpenSSH refuses a key without its last newline.
-  const value = /^[^\n]*\n$/.test(text) ? text.replace(/\r?\n$/, '') : text;
+      : decodeSecret(await readInput(context, file, limit), toInputLabel(file));
   if (value !== '') return value;
   // An unset shell variable must not replace a password.
   throw new MesozooError('BAD_ARGUMENT', `the value is empty, so ${name} is not changed`);

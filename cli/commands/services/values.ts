@@ -1,30 +1,12 @@
 /** What `mesozoo config set` and `mesozoo secret set` have in common. */
 
-import { isUtf8 } from 'node:buffer';
-import { MesozooError } from '#protocol/core/errors.ts';
 import type { ConfigChangeReply } from '#protocol/services/config-api.ts';
-import { readInput } from '../../core/bounded-input.ts';
 import type { Context } from '../../core/context.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type FollowOptions, followDeployment, toExitCode } from '../../services/follow.ts';
 import { runUntilInterrupt } from '../../services/requests.ts';
 
 type Consumers = ConfigChangeReply['services'];
-
-/** Reads a file, or stdin for `-`. `remedy` is for a text that is too long. Throws BAD_ARGUMENT. */
-export async function readText(
-  context: Context,
-  file: string,
-  bytesMax: number,
-  remedy: string,
-): Promise<string> {
-  const bytes = await readInput(context, file, { bytesMax, remedy });
-  if (isUtf8(bytes) && !bytes.includes(0)) return bytes.toString();
-  throw new MesozooError(
-    'BAD_ARGUMENT',
-    `${file === '-' ? 'stdin' : file} is not UTF-8 text: encode it as base64 first`,
-  );
-}
 
 export function formatConsumers(services: Consumers): string {
   return services

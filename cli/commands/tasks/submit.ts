@@ -26,6 +26,7 @@ import { buildFileFields, type FileOptions } from '../../tasks/options/file-opti
 import { buildLimits, type LimitOptions } from '../../tasks/options/limit-options.ts';
 import type { GpuOption } from '../../tasks/options/placement-arguments.ts';
 import { buildRetry, type RetryOptions } from '../../tasks/options/retry-options.ts';
+import { explainScript } from '../../tasks/options/script-check.ts';
 import {
   buildConstraints,
   buildWaitFields,
@@ -175,7 +176,10 @@ async function submitAndFollow(
     killsOnExit: options.killOnExit,
   });
   if (task === 'detached') return signalToExitCode('SIGINT');
+  // The usual hints for these codes would point to the PATH, or to the file's mode.
+  const defect = [126, 127].includes(task.exitCode!) ? explainScript(described) : undefined;
   if (context.json) context.printJson(task);
+  else if (defect) reportTaskEnd(context, task, `exit code ${task.exitCode}: ${defect}`);
   else if (task.state !== 'TASK_FINISHED') reportTaskEnd(context, task);
   else if (task.message !== undefined) reportTaskEnd(context, task, task.message);
   // A gang without --mpi gets variables that make MPI_Init fail, so that its ranks do not each run

@@ -8,6 +8,7 @@ import { dirname, join, resolve } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
 import type { Config, ContextEntry } from './config-schema.ts';
 
@@ -34,9 +35,9 @@ export function resolveConfigPath(
 
 /** Returns undefined if the file does not exist. Rejects with BAD_ARGUMENT if it is invalid. */
 export async function readConfigFile(path: string): Promise<Config | undefined> {
-  let content: string;
+  let content: Buffer;
   try {
-    content = readFileSync(path, 'utf8');
+    content = readFileSync(path);
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw new MesozooError('BAD_ARGUMENT', `${path} cannot be read: ${(cause as Error).message}`, {
@@ -45,7 +46,7 @@ export async function readConfigFile(path: string): Promise<Config | undefined> 
   }
   // Loaded lazily: most users have no such file, and loading the schema would slow every command.
   const { parseConfig } = await import('./config-schema.ts');
-  return parseConfig(content, path);
+  return parseConfig(decodeText(content, path), path);
 }
 
 /** Replaces the file atomically. Only its owner can read it. */

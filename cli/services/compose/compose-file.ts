@@ -136,6 +136,13 @@ export class ComposeFile {
         `${this.label}: ${reason}\nmesozoo: if it is a service file of mesozoo, pass --no-compose`,
       );
     }
+    // Go escapes the replacement of an invalid byte, but not a U+FFFD that is written in a file.
+    const damaged = /^\s*(?:"([^"\\]*)": )?"(?:[^\\\n]|\\.)*?\\ufffd/m.exec(stdout);
+    if (damaged !== null)
+      throw new MesozooError(
+        'BAD_ARGUMENT',
+        `${this.label}: ${damaged[1] ?? 'a value'} comes from an environment file that is not UTF-8 text; save it as UTF-8`,
+      );
     this.platform.stderr.write(stderr.replace(UNSET_WARNING, ''));
     const unset = [...new Set(stderr.matchAll(UNSET_WARNING).map(([, name]) => name!))].sort();
     if (unset.length > 0)

@@ -5,22 +5,23 @@
 import { isMap } from '#protocol/core/checks.ts';
 import { domainNames } from '#protocol/services/spec/domains.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
-import { type Fragment, toServiceName } from './rule.ts';
+import { type Fragment, type Project, toServiceName } from './rule.ts';
 
 export const DOMAINS_KEY = 'x-domains';
 
 /** Adds the domains to the ports of the translated services, and returns what is refused. */
 export function addDomains(
-  written: unknown,
+  project: Project,
   services: ReadonlyMap<string, Fragment>,
 ): FieldIssue[] {
+  const written = project[DOMAINS_KEY];
   if (written === undefined || written === null) return [];
   if (!isMap(written))
     return [{ path: [DOMAINS_KEY], message: 'expected a map such as {web: [shop.example.org]}' }];
   return Object.entries(written).flatMap(([key, value]) => {
     const at = (message: string) => ({ path: [DOMAINS_KEY, key], message });
     const [name = '', published] = key.split(':');
-    const service = services.get(toServiceName(name));
+    const service = services.get(toServiceName(project, name));
     if (service === undefined) return at(`${name} is not among the services`);
     const { data: domains, error } = domainNames.unwrap().safeParse(value);
     if (error) return at(error.issues[0]!.message);

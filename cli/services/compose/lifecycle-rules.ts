@@ -144,7 +144,9 @@ function translateDependency(
   const implied = [service.links, service.volumes_from, service.network_mode].flat();
   if (restart && !implied.some((one) => String(one).split(':').includes(name)))
     note('not restarted with a dependency, which keeps its address', dependent);
-  return { dependsOn: [{ service: toServiceName(name), condition: conditions[condition] }] };
+  return {
+    dependsOn: [{ service: toServiceName(project, name), condition: conditions[condition] }],
+  };
 }
 
 /** To Docker, a 0 means the image's value. */

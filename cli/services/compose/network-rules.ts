@@ -40,7 +40,7 @@ export const networkRules = {
       const domain = getWrittenName(context.project, 'networks', network);
       const { container_name: container = context.name } = context.service;
       if (domain) aliases.add(`${context.name}.${domain}`).add(`${container}.${domain}`);
-      aliases.delete(toServiceName(context.name));
+      aliases.delete(toServiceName(context.project, context.name));
       return { networks: { [network]: aliases.size === 0 ? {} : { aliases: [...aliases] } } };
     }),
   ),

@@ -1,8 +1,14 @@
 /** The form of a row in the table of Compose's keys, and the schemas that several rows share. */
+
+import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import type { serviceFields } from '#protocol/services/service-file.ts';
+import { toFullName } from '#protocol/services/spec/names.ts';
 import { extensionKey } from '#protocol/tasks/job-file.ts';
 import type { ParameterKey } from '#protocol/tasks/spec/docker-parameters.ts';
+
+const LABEL_LENGTH_MAX = 63;
+const DIGEST_LENGTH = 6;
 
 /** What one key adds to a service. The maps of several fragments are merged, and their lists joined. */
 export type Fragment = Partial<z.input<typeof serviceFields>>;
@@ -132,11 +138,19 @@ export function toParameters(key: ParameterKey, ...values: unknown[]): Fragment 
   return { container: { parameters: values.map((value) => ({ key, value: String(value) })) } };
 }
 
-export function toServiceName(composeName: string): string {
-  return composeName
+/**
+ * The name in the cluster, with the application's before it, must be a DNS label. A longer one keeps
+ * its start, and ends in a digest. Containers reach the service by its written name anyway.
+ */
+export function toServiceName(project: Pick<Project, 'name'>, composeName: string): string {
+  const name = composeName
     .toLowerCase()
     .replace(/[_.]/g, '-')
     .replace(/^-+|-+$/g, '');
+  const room = LABEL_LENGTH_MAX - toFullName(project.name.replaceAll('_', '--'), '').length;
+  if (name.length <= room || room <= DIGEST_LENGTH + 1) return name;
+  const digest = createHash('sha256').update(name).digest('hex').slice(0, DIGEST_LENGTH);
+  return `${name.slice(0, room - DIGEST_LENGTH - 1)}-${digest}`;
 }
 
 /** Returns the `name` of a network or volume, unless it is the one that Compose gives by itself. */

@@ -45,6 +45,28 @@ function read(...args: Parameters<typeof translate>) {
   return services;
 }
 
+test('a name that is too long beside the project is shortened, and stays an alias', () => {
+  const [one, two] = ['counters', 'gauges'].map(
+    (end) => `events-subscription-consumer-for-generic-${end}`,
+  );
+  const base = { image: 'app', networks: { default: null } };
+  const depends_on = { [one!]: { condition: 'service_started', required: true } };
+  const project = {
+    name: 'monitoring_self-hosted',
+    services: { [one!]: base, [two!]: base, web: { ...base, depends_on } },
+  };
+  const [first, second, web] = read({}, project);
+  expect(first!.name).toMatch(/^monitoring--self-hosted-events-subscription-consumer-for-\w{6}$/);
+  expect(second!.name).not.toBe(first!.name);
+  expect(first!.networks!.default!.aliases).toContain(one);
+  expect(web!.dependsOn).toMatchObject([{ service: first!.name }]);
+  expect(() => read({}, { ...project, name: 'a'.repeat(60) })).toThrow('--project-name');
+});
+
+test('a near miss of one of our own keys gets a note', () => {
+  expect(translate({}, { 'x-secret': {} }).notes).toContain('ignored, unlike x-secrets: x-secret');
+});
+
 test('x-domains gives domains to a published port', () => {
   const ports = ['8000', '9000'].map((published) => ({ target: 80, published }));
   const listed = (key: string, domain = 'shop.example.org') => ({

@@ -10,6 +10,8 @@ import { getField } from '#protocol/services/interpolation/fields.ts';
 import { OPENING } from '#protocol/services/interpolation/syntax.ts';
 import { serviceFields } from '#protocol/services/service-file.ts';
 import { KEEP_CONTAINER_LABEL } from '#protocol/services/spec/kept-container.ts';
+import { extensionKey } from '#protocol/tasks/job-file.ts';
+import { editDistance } from '#runtime/basics/suggest.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
 import { NoteSummary } from '../file/notes.ts';
 import { containerRules } from './container-rules.ts';
@@ -42,6 +44,7 @@ export const rules: Readonly<Record<string, Rule>> = {
 };
 
 const SCHEDULES_KEY = 'x-schedules';
+const OWN_KEYS = [SCHEDULES_KEY, DOMAINS_KEY, 'x-secrets'];
 const UNSUPPORTED = 'not supported: remove it';
 /** Several keys may ask for the same entry of these lists. */
 const SET_FIELDS = ['constraints', 'files', 'namedSecrets'];
@@ -106,7 +109,9 @@ export function translateProject(written: Project, local: LocalFacts): Translati
     findings.notes.push(`the project ${project.name} is the application ${name}`);
   const services = new Map<string, Fragment>();
   for (const key of Object.keys(project.services)) {
-    const ownName = toServiceName(key);
+    const ownName = toServiceName(project, key);
+    if (ownName !== toServiceName({ name: '' }, key))
+      note('shortened, because a full name has at most 63 characters', `${key} to ${ownName}`);
     if (services.has(ownName))
       findings.issues.push({
         path: ['services', key],
@@ -114,7 +119,7 @@ export function translateProject(written: Project, local: LocalFacts): Translati
       });
     services.set(ownName, translateService({ project, name: key, local, note }, findings));
   }
-  findings.issues.push(...addDomains(project[DOMAINS_KEY], services));
+  findings.issues.push(...addDomains(project, services));
   findings.notes.push(...summary.list().map((one) => `${one.note}: ${one.names}`));
   // With a network, even an unused one, all services run on one agent.
   const { networks = { default: {} }, volumes = {} } = project;
@@ -128,20 +133,20 @@ export function translateProject(written: Project, local: LocalFacts): Translati
       volumes: Object.fromEntries(ownVolumes.map((key) => [toVolumeName(project, key), {}])),
     }),
     services: Object.fromEntries(services),
-    schedules: translateSchedules(project[SCHEDULES_KEY]),
+    schedules: translateSchedules(project),
   };
   return { file, ...findings };
 }
 
 /** Returns the path of the Compose key that gave a field of the service file its value, if one did. */
 export function findComposeKey(
-  { origins }: Translation,
+  { file, origins }: Translation,
   path: FieldIssue['path'],
 ): string[] | undefined {
   const [section, service, ...field] = path;
   if (section === 'schedules') return [SCHEDULES_KEY, ...path.slice(1).map(String)];
   if (section !== 'services' || field.length === 0) return undefined;
-  const own = origins.filter(({ name }) => toServiceName(name) === service);
+  const own = origins.filter(({ name }) => toServiceName(file, name) === service);
   const getValueAfter = (count: number) =>
     getField(mergeFragments(own.slice(0, count).map(({ fragment }) => fragment)), field);
   const origin = own.findLast(
@@ -163,11 +168,12 @@ export function toApplicationName(project: string): string {
 }
 
 /** The schedules are written as in a service file, whose reader checks them. Only names differ. */
-function translateSchedules(written: unknown): unknown {
+function translateSchedules(project: Project): unknown {
+  const written = project[SCHEDULES_KEY];
   if (!isMap(written)) return written ?? undefined;
   const translate = (fields: unknown) =>
     isMap(fields) && typeof fields.service === 'string'
-      ? { ...fields, service: toServiceName(fields.service) }
+      ? { ...fields, service: toServiceName(project, fields.service) }
       : fields;
   return Object.fromEntries(Object.entries(written).map(([name, one]) => [name, translate(one)]));
 }
@@ -193,6 +199,11 @@ function findProjectIssues(project: Project, note: RuleContext['note']): FieldIs
           message: `two ${kind} would be named ${name}: rename one`,
         });
     }
+  }
+  // Only a note: such a key may hold a YAML anchor, and Compose accepts it.
+  for (const key of Object.keys(project).filter((one) => extensionKey.test(one))) {
+    const meant = OWN_KEYS.find((own) => own !== key && editDistance(own, key.toLowerCase()) <= 1);
+    if (meant !== undefined) note(`ignored, unlike ${meant}`, key);
   }
   const variables = z.record(z.string(), z.unknown(), 'expected a list for each service').nullish();
   const { data, error } = variables.safeParse(project['x-secrets']);

@@ -12,7 +12,7 @@ import { serviceFields } from '#protocol/services/service-file.ts';
 import type { ServiceInput, ServiceSpec } from '#protocol/services/service-spec.ts';
 import { submitRequest } from '#protocol/tasks/task-request.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
-import type { FieldIssue } from '../../tasks/jobs/document.ts';
+import { type FieldIssue, listFields } from '../../tasks/jobs/document.ts';
 
 /** Advice for the fields that users know from tasks, or from other systems. */
 const remedies = new Map(
@@ -63,6 +63,9 @@ export function explainIssue(issue: z.core.$ZodIssue): FieldIssue[] {
   if (issue.code === 'invalid_type' && remedy && !isScalar)
     return [{ path, message: `${issue.message}: ${remedy}` }];
   if (issue.code !== 'unrecognized_keys') return [issue];
+  // Some of our schemas name the intended key themselves.
+  if (!issue.message.startsWith('Unrecognized'))
+    return [{ path: [...path, ...issue.keys], message: issue.message }];
   return issue.keys.map((key) => ({ path: [...path, key], message: explainUnknown(path, key) }));
 }
 
@@ -135,12 +138,4 @@ function explainUnknown(parent: FieldIssue['path'], key: string): string {
     return `only tasks have this field: ${remedies.get(key) ?? 'remove it'}`;
   if (parent.length === 0 && remedies.has(key)) return `unknown field: ${remedies.get(key)}`;
   return `unknown field.${didYouMean(key, listFields(serviceFields, parent))}`;
-}
-
-/** Returns the field names of the object at `path`. An array unwraps to its element, like an optional. */
-function listFields(schema: object, path: FieldIssue['path']): string[] {
-  const { unwrap, shape = {} } = schema as { unwrap?(): object; shape?: Record<string, object> };
-  if (unwrap) return listFields(unwrap.call(schema), path);
-  const [name, ...rest] = path.filter((one) => typeof one === 'string');
-  return name === undefined ? Object.keys(shape) : listFields(shape[name] ?? {}, rest);
 }

@@ -9,6 +9,7 @@ import {
   serviceSchedules,
 } from '#protocol/services/spec/commands.ts';
 import { toFullName } from '#protocol/services/spec/names.ts';
+import { parseWithUnits } from '#protocol/tasks/text/field-units.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
 import { fillFields } from './service-reader.ts';
 import type { Variables } from './variables.ts';
@@ -34,7 +35,7 @@ export function readSchedules(
     if (issues.length === 0) return [key, filled];
     throw createError(issues.map(({ path, message }) => ({ path: [key, ...path], message })));
   });
-  const { data, error } = serviceSchedules.safeParse(Object.fromEntries(entries));
+  const { data, error } = parseWithUnits(Object.fromEntries(entries), serviceSchedules);
   if (error) throw createError(error.issues);
   const unknown = [...findUnknownServices(data, services)];
   if (unknown.length > 0) throw createError(unknown);

@@ -12,10 +12,11 @@ import { buildApplicationSchema, fileHeader } from '#protocol/services/service-f
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import type { ServiceSchedulesInput } from '#protocol/services/spec/commands.ts';
 import { serviceNamePattern, toFullName, toShortName } from '#protocol/services/spec/names.ts';
-import { readInput } from '../../core/bounded-input.ts';
+import { parseWithUnits } from '#protocol/tasks/text/field-units.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
+import { readInput, toInputLabel } from '../../core/bounded-input.ts';
 import type { Platform } from '../../core/context.ts';
 import {
-  decodeText,
   documentLimit,
   type FieldIssue,
   findLine,
@@ -66,19 +67,20 @@ export class ServiceFile {
 
   /** `-` is stdin. Throws BAD_ARGUMENT, naming the file, and the line and field of each error. */
   static async open(path: string, platform: Platform, options: VariableOptions) {
-    const text = decodeText(await readInput(platform, path, documentLimit));
-    return new ServiceFile(path, text, options);
+    const text = decodeText(await readInput(platform, path, documentLimit), toInputLabel(path));
+    return new ServiceFile(path, text, options, platform.env);
   }
 
   /** `text` must name local files by absolute paths. */
   static fromTranslation(label: string, text: string, findOrigin: FindOrigin) {
-    return new ServiceFile(label, text, {}, findOrigin);
+    return new ServiceFile(label, text, {}, {}, findOrigin);
   }
 
   private constructor(
     path: string,
     text: string,
     options: VariableOptions,
+    env: Platform['env'],
     findOrigin?: FindOrigin,
   ) {
     this.findOrigin = findOrigin;
@@ -92,7 +94,7 @@ export class ServiceFile {
     const schema = this.isApplication ? unfilledSchema : fileHeader;
     const { error } = schema.safeParse(isMap ? document : {});
     if (error) throw this.createError(error.issues.flatMap(explainHeaderIssue));
-    this.variables = new Variables(this.readDefaults(variables ?? {}), options);
+    this.variables = new Variables(this.readDefaults(variables ?? {}), options, env);
     this.application = this.isApplication ? this.readTopLevel('name') : undefined;
     const toEntry = (prefix: FieldPath, fields: unknown, byDefault: boolean) => {
       const isInterpolated = (getField(fields, ['interpolate']) ?? byDefault) === true;
@@ -193,7 +195,7 @@ export class ServiceFile {
     const services = Object.keys(document.services!);
     const tooLong = services.find((one) => !serviceNamePattern.test(toFullName(name, one)));
     if (tooLong === undefined) return { name, services, volumes: volumes ?? {}, networks };
-    const message = `the full name ${toFullName(name, tooLong)} has more than 63 characters: shorten one of its parts`;
+    const message = `the full name ${toFullName(name, tooLong)} has more than 63 characters: shorten one of its parts${this.isTranslation ? ', as with --project-name' : ''}`;
     throw this.createError([{ path: ['services', tooLong], message }]);
   }
 
@@ -202,7 +204,7 @@ export class ServiceFile {
     const schema = applicationSchema.partial();
     const filled = fillFields({ [field]: this.document[field] }, this.variables, schema);
     if (this.variables.issues.length > 0) throw this.createError(this.variables.issues);
-    const { data, error } = schema.safeParse(filled);
+    const { data, error } = parseWithUnits(filled, schema);
     if (error) throw this.createError(error.issues);
     return data[field];
   }
@@ -212,7 +214,7 @@ export class ServiceFile {
   }
 
   private get label(): string {
-    return this.path === '-' ? 'stdin' : this.path;
+    return toInputLabel(this.path);
   }
 
   private parse(): unknown {

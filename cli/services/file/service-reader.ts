@@ -12,6 +12,7 @@ import { findPortIndex } from '#protocol/services/references.ts';
 import { serviceFields } from '#protocol/services/service-file.ts';
 import { type ServiceInput, serviceSpec } from '#protocol/services/service-spec.ts';
 import { portKinds } from '#protocol/tasks/spec/check-kinds.ts';
+import { parseWithUnits } from '#protocol/tasks/text/field-units.ts';
 import type { Platform } from '../../core/context.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
 import { readSecrets, toSecretFields } from '../../tasks/options/secrets.ts';
@@ -42,7 +43,7 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
   const { variables, application, env, resolveLocal, createError } = options;
   const validate = (schema: z.ZodType, value: unknown) => {
     if (variables?.issues.length) throw createError(variables.issues);
-    const { error } = schema.safeParse(value);
+    const { error } = parseWithUnits(value, schema);
     if (error) throw createError(error.issues.flatMap(explainIssue));
   };
   const readField = <Value>(field: FieldIssue['path'], read: () => Value): Value => {

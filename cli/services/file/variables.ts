@@ -10,8 +10,10 @@ import {
   quoteText,
 } from '#protocol/services/interpolation/syntax.ts';
 import { UNKNOWN_REFERENCE } from '#protocol/services/references.ts';
-import type { FieldIssue } from '../../tasks/jobs/document.ts';
-import { readEnvFile } from './env-file.ts';
+import { parseEnvFile } from '#runtime/basics/env-file.ts';
+import { COMMENT_LINES } from '#runtime/basics/user-text.ts';
+import type { Platform } from '../../core/context.ts';
+import { type FieldIssue, readText } from '../../tasks/jobs/document.ts';
 
 export interface VariableOptions {
   /** Each is `NAME=VALUE`. */
@@ -30,11 +32,14 @@ export class Variables {
   private readonly fromOptions: ReadonlyMap<string, string>;
 
   /** Throws BAD_ARGUMENT for an invalid option, or a file that cannot be read. */
-  constructor(defaults: Variables['defaults'], options: VariableOptions) {
-    const entries = (options.envFile ?? []).flatMap(readEnvFile);
+  constructor(defaults: Variables['defaults'], options: VariableOptions, env: Platform['env']) {
     this.defaults = defaults;
-    this.fromFiles = Object.assign(Object.create(null), Object.fromEntries(entries));
     this.fromOptions = new Map((options.var ?? []).map(parseAssignment));
+    this.fromFiles = Object.create(null);
+    for (const path of options.envFile ?? []) {
+      const outer = { ...env, ...this.fromFiles };
+      Object.assign(this.fromFiles, parseEnvFile(readText(path, COMMENT_LINES), path, outer));
+    }
   }
 
   /** Returns the names of `--var` that the file neither declares nor uses. */

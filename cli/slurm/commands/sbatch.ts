@@ -5,7 +5,9 @@ import { limits } from '#protocol/core/limits.ts';
 import { fillPattern } from '#protocol/tasks/spec/file-patterns.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import { readInput } from '../../core/bounded-input.ts';
+import { findScriptDefect } from '../../tasks/options/script-check.ts';
 import { followTask } from '../../tasks/stream.ts';
 import { taskToExitCode } from '../../tasks/task-end.ts';
 import { failUsage, type SlurmCommand, type SlurmContext } from '../command.ts';
@@ -35,13 +37,15 @@ export const sbatch: SlurmCommand = {
   async run(call, commandLine, [path, ...words]) {
     refuseHeterogeneousJob([path ?? '']);
     const script = await readScript(call, commandLine.get('wrap'), path);
-    const directives = commandLine.has('wrap') ? [] : parseDirectives(script.toString(), sbatch);
+    // The script runs byte for byte, so only its directives must be text, without their comments.
+    const text = decodeText(script, path ?? 'stdin', /^(?!#SBATCH).*|[ \t]#[^'"\n]*$/gm);
+    const directives = commandLine.has('wrap') ? [] : parseDirectives(text, sbatch);
     const variables = readOptionVariables(call.platform.env, sbatch);
     const options = new Options([...directives, ...variables, ...commandLine.all]);
     const given = new Options([...directives, ...commandLine.all]);
     if (['mem', 'mem-per-cpu', 'mem-per-gpu'].filter((each) => given.has(each)).length > 1)
       failUsage('--mem, --mem-per-cpu, and --mem-per-gpu are mutually exclusive.');
-    if (!options.has('ignore-pbs')) checkForeignDirectives(call, script.toString());
+    if (!options.has('ignore-pbs')) checkForeignDirectives(call, text);
     if (options.read('kill-on-invalid-dep', yesOrNo) === 'no')
       failUsage(
         "option '--kill-on-invalid-dep=no' is not supported: a job whose dependency has failed is always cancelled; remove the option, and submit the job again after you have requeued its dependency",
@@ -89,10 +93,16 @@ async function readScript(
     failUsage(cause ? `Unable to open file ${path}: ${(cause as Error).message}` : message),
   );
   if (script.length === 0) failUsage('Batch script is empty!');
-  if (script.toString('latin1', 0, 2) !== '#!')
+  if (script.toString('latin1', 0, 2) !== '#!') {
+    const defect = findScriptDefect(script.toString('latin1', 0, 4));
     failUsage(
-      'This does not look like a batch script. The first line must start with #! followed by the path to an interpreter. For instance: #!/bin/sh',
+      defect === undefined
+        ? 'This does not look like a batch script. The first line must start with #! followed by the path to an interpreter. For instance: #!/bin/sh'
+        : `${path ?? 'The batch script'} ${defect}`,
     );
+  }
+  if (/^[^\n]*\r[^\n]/.test(script.toString('latin1')))
+    failUsage('Batch script contains old Mac line breaks (\\r): convert it with mac2unix');
   if (script.includes('\r\n'))
     failUsage(
       'Batch script contains DOS line breaks (\\r\\n) instead of expected UNIX line breaks (\\n).',

@@ -8,7 +8,8 @@ import { limits } from '#protocol/core/limits.ts';
 import { findPlaceholders } from '#protocol/tasks/arrays/array-values.ts';
 import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
-import { readInputSync } from '../../core/bounded-input.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
+import { readInputSync, toInputLabel } from '../../core/bounded-input.ts';
 
 type ArrayInput = NonNullable<SubmitInput['array']>;
 
@@ -35,20 +36,17 @@ export function parseArrayOption(text: string): ArrayInput {
   return { indices, ...(atOnce !== undefined && { atOnce: Number(atOnce) }) };
 }
 
-/** Reads the non-empty lines of a file; `-` means stdin. */
+/** Reads the lines of a file that are not blank; `-` means stdin. */
 export function readLines(file: string): readonly string[] {
   // A request is much smaller, but its refusal can name the number of lines.
   const limit = { bytesMax: limits.documentBytes, remedy: 'let each element read its own line' };
   let text: string;
   try {
-    text = readInputSync(file === '-' ? 0 : file, limit).toString();
+    text = decodeText(readInputSync(file === '-' ? 0 : file, limit), toInputLabel(file));
   } catch (error) {
     throw new InvalidArgumentError(`${(error as Error).message}.`);
   }
-  const lines = text
-    .replace(/^\uFEFF/, '')
-    .split(/\r?\n/)
-    .filter((line) => line !== '');
+  const lines = text.split('\n').filter((line) => line.trim() !== '');
   if (lines.length === 0) throw new InvalidArgumentError('The file is empty.');
   return lines;
 }

@@ -3,7 +3,10 @@
 import { isAlias, isMap, isNode, isSeq, parseDocument } from 'yaml';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { getFieldUnit, isTextForNumber } from '#protocol/core/validation.ts';
 import { extensionKey } from '#protocol/tasks/job-file.ts';
+import { SIZE_EXPECTED, TIME_EXPECTED } from '#protocol/tasks/text/parse-values.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import { type InputLimit, readInputSync } from '../../core/bounded-input.ts';
 
 export interface FieldIssue {
@@ -22,15 +25,9 @@ export const documentLimit: InputLimit = {
   remedy: 'split it into several files',
 };
 
-export function readText(path: string): string {
-  return decodeText(readInputSync(path, documentLimit));
-}
-
-/** The decoder drops a byte order mark. PowerShell writes UTF-16 with one. */
-export function decodeText(bytes: Uint8Array): string {
-  return new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8').decode(
-    bytes,
-  );
+/** `unchecked` is as for `decodeText`. */
+export function readText(path: string, unchecked?: RegExp): string {
+  return decodeText(readInputSync(path, documentLimit), path, unchecked);
 }
 
 /** Returns the document without its `x-` keys. `remedy` is the advice for a file with several documents. */
@@ -58,6 +55,8 @@ export function findLine(text: string, path: FieldIssue['path']): number {
 }
 
 export function formatIssue({ path, message }: FieldIssue): string {
+  const unit = isTextForNumber({ message }) && getFieldUnit(path.at(-1));
+  if (unit) return `${path.join('.')}: ${unit === 'MiB' ? SIZE_EXPECTED : TIME_EXPECTED}`;
   // YAML parses unquoted `true` and `022` as a boolean and a number.
   const hint = /expected string, received (number|boolean)/.test(message)
     ? ': put it in quotes'
@@ -65,10 +64,20 @@ export function formatIssue({ path, message }: FieldIssue): string {
   return path.length === 0 ? message : `${path.map(String).join('.')}: ${message}${hint}`;
 }
 
+/** Returns the field names of the object at `path`. An array unwraps to its element, like an optional. */
+export function listFields(schema: object, path: FieldIssue['path']): string[] {
+  const { unwrap, shape = {} } = schema as { unwrap?(): object; shape?: Record<string, object> };
+  if (unwrap) return listFields(unwrap.call(schema), path);
+  const [name, ...rest] = path.filter((one) => typeof one === 'string');
+  return name === undefined ? Object.keys(shape) : listFields(shape[name] ?? {}, rest);
+}
+
 /** Tries JSON first: JSON is valid YAML, but JSON.parse is a hundred times faster. */
 function parseYamlOrJson(text: string, source: string, remedy: string): unknown {
   try {
-    return JSON.parse(text);
+    const value: unknown = JSON.parse(text);
+    // Of two equal keys, JSON.parse silently keeps the last. The parser below names their line.
+    if (countKeys(text) === countKeys(JSON.stringify(value))) return value;
   } catch (cause) {
     if (/\.json$/i.test(source))
       throw badArgument(`${source} is not JSON: ${(cause as Error).message}`, cause);
@@ -82,8 +91,20 @@ function parseYamlOrJson(text: string, source: string, remedy: string): unknown 
     if (issue !== undefined) throw issue;
     return document.toJS({ maxAliasCount: ALIASES_MAX });
   } catch (cause) {
-    throw badArgument(`${source} is not valid YAML: ${(cause as Error).message.trimEnd()}`, cause);
+    throw badArgument(
+      `${source} is not valid ${/\.json$/i.test(source) ? 'JSON' : 'YAML'}: ${(cause as Error).message.trimEnd()}`,
+      cause,
+    );
   }
+}
+
+function countKeys(json: string): number {
+  return (
+    json
+      .replace(/\\./g, '')
+      .replace(/"[^"]*"/g, '')
+      .split(':').length - 1
+  );
 }
 
 export function badArgument(message: string, cause?: unknown): MesozooError {

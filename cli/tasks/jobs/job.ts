@@ -13,9 +13,10 @@ import {
   jobSecrets,
 } from '#protocol/tasks/job-file.ts';
 import { type Dependency, type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
+import { parseWithUnits } from '#protocol/tasks/text/field-units.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import { readLocalFile } from '../options/submit-environment.ts';
-import { badArgument, formatIssue, parseFields, readText } from './document.ts';
+import { badArgument, formatIssue, listFields, parseFields, readText } from './document.ts';
 
 export interface JobDependency extends Partial<Omit<Dependency, 'taskId'>> {
   /** The name of another task of the job. */
@@ -71,9 +72,9 @@ function readTask(raw: Record<string, unknown>, where: string, directory: string
   const { dependsOn, secrets, ...request } = raw;
   const label = `${where} (${JSON.stringify(raw.name)})`;
   if (raw.files !== undefined) request.files = readFiles(raw.files, label, directory);
-  const parsed = submitRequest.safeParse(request);
-  if (!parsed.success) throw badArgument(`${label}: ${formatIssues(parsed.error)}`);
-  const dependencies = jobDependencies.safeParse(dependsOn);
+  const parsed = parseWithUnits(request, submitRequest);
+  if (!parsed.success) throw badArgument(`${label}: ${formatIssues(parsed.error, submitRequest)}`);
+  const dependencies = parseWithUnits(dependsOn, jobDependencies);
   if (!dependencies.success)
     throw badArgument(`${label}: dependsOn: ${formatIssues(dependencies.error)}`);
   const parsedSecrets = jobSecrets.safeParse(secrets);
@@ -150,6 +151,14 @@ function formatCycle(stack: readonly string[], name: string): string {
   return cycle.join(' → ');
 }
 
-function formatIssues(error: z.ZodError): string {
-  return error.issues.map(formatIssue).join('; ');
+/** With the `schema`, an unknown key gets a suggestion. */
+function formatIssues(error: z.ZodError, schema: object = {}): string {
+  const format = (issue: z.core.$ZodIssue) => {
+    if (issue.code !== 'unrecognized_keys') return formatIssue(issue);
+    const [{ path, message }, key] = [issue, issue.keys[0]!];
+    if (!message.startsWith('Unrecognized')) return formatIssue({ path: [...path, key], message });
+    const suggestion = didYouMean(key, listFields(schema, path));
+    return formatIssue(issue) + (suggestion && `.${suggestion}`);
+  };
+  return error.issues.map(format).join('; ');
 }

@@ -22,18 +22,19 @@ export function isMpiProgram(request: Partial<SubmitInput>): boolean {
   const program = argv?.[0] ?? command.trim().split(/\s/)[0]!;
   const path = program.includes('/') ? '' : (env?.PATH ?? sealedEnv?.PATH ?? '');
   for (const directory of path.split(':')) {
-    const head = readHead(resolve(cwd, directory, program));
+    const head = readHead(resolve(cwd, directory, program), HEAD_BYTES);
     if (head !== undefined) return MPI_LIBRARY.test(head);
   }
   return false;
 }
 
-function readHead(path: string): string | undefined {
+/** Returns the start of a regular file, as Latin-1. */
+export function readHead(path: string, bytesMax: number): string | undefined {
   let descriptor: number | undefined;
   try {
     if (!statSync(path).isFile()) return undefined;
     descriptor = openSync(path, 'r');
-    const bytes = Buffer.allocUnsafe(HEAD_BYTES);
+    const bytes = Buffer.allocUnsafe(bytesMax);
     return bytes.toString('latin1', 0, readSync(descriptor, bytes));
   } catch {
     // The program may exist only on the agents.

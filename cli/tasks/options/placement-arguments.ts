@@ -3,7 +3,7 @@ import { InvalidArgumentError } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { GPU_ATTRIBUTE } from '#protocol/resources/gpu-models.ts';
-import { isCustomName } from '#protocol/resources/names.ts';
+import { findIntendedName, isCustomName } from '#protocol/resources/names.ts';
 import { parseConstraint, RULE_EXPECTED } from '#protocol/tasks/text/parse-values.ts';
 import { requireValue } from '../../core/arguments.ts';
 
@@ -38,7 +38,7 @@ export function collectResources(
   previous: Readonly<Record<string, number>> = {},
 ): Readonly<Record<string, number>> {
   const [, name = '', amount = ''] = /^([^=]+)=(\d+(?:\.\d+)?)$/.exec(text.trim()) ?? [];
-  if (!isCustomName(name))
+  if (!isCustomName(name) || findIntendedName(name))
     throw new InvalidArgumentError(
       'Expected NAME=AMOUNT, for example licence=3; cpus, mem, disk, gpus and ports have their own options.',
     );

@@ -7,6 +7,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { NamedSecret } from '#protocol/tasks/spec/named-secrets.ts';
 import { SECRET_PREFIX, SECRET_RECOGNISED_LENGTH } from '#protocol/tasks/spec/task-secrets.ts';
+import { decodeVerbatim } from '#runtime/basics/user-text.ts';
 import { readInputSync } from '../../core/bounded-input.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -86,19 +87,15 @@ function readSecretFile(
       `other users of this host can see command-line arguments; export the variable, or read it from a file: ${name}=@FILE, or from the cluster: ${name}=secret:NAME`,
     );
   const limit = { bytesMax: limits.secretsBytes, remedy: "a task's secrets cannot be longer" };
-  let bytes: Buffer;
   try {
-    bytes = readInputSync(resolvePath(source.slice(1)), limit);
+    const path = source.slice(1);
+    return decodeVerbatim(readInputSync(resolvePath(path), limit), path).replace(/\r?\n$/, '');
   } catch (error) {
     // The name of a file that does not exist may be a password that begins with @.
     const { cause, message } = error as Error;
     const { code } = (cause ?? {}) as NodeJS.ErrnoException;
     throw invalidSecret(name, cause ? `cannot read the file (${code})` : message);
   }
-  const text = bytes.toString();
-  if (text.includes('\0') || !Buffer.from(text).equals(bytes))
-    throw invalidSecret(name, 'a variable can only hold text; encode the file as base64 first');
-  return text.replace(/\r?\n$/, '');
 }
 
 function invalidSecret(name: string, reason: string): MesozooError {

@@ -18,6 +18,7 @@ import type { Platform, WorkingDirectory } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
 import { keptMarkers } from '../requests.ts';
 import { withMpiDefault } from './mpi-options.ts';
+import { explainScript } from './script-check.ts';
 import { findExposedSecret, readSecrets, toSecretFields } from './secrets.ts';
 
 export interface SubmitEnvironmentOptions {
@@ -102,9 +103,12 @@ export function createSubmitEnvironment(
       checkSize(complete);
       // A task with URIs starts in its sandbox, where they are fetched to, unless --cwd is set.
       const staysInSandbox = request.uris?.length && typeof options.cwd !== 'string';
-      return withMpiDefault(
-        staysInSandbox || hasOwnDirectory ? complete : { ...getDirectoryFields(), ...complete },
-      );
+      const placed =
+        staysInSandbox || hasOwnDirectory ? complete : { ...getDirectoryFields(), ...complete };
+      // Only a warning, because an earlier task may replace the script.
+      const defect = explainScript(placed);
+      if (defect !== undefined) platform.stderr.write(`mesozoo: warning: ${defect}\n`);
+      return withMpiDefault(placed);
     },
     cleanUp: () => marker?.remove(),
   };

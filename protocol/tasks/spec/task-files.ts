@@ -10,10 +10,17 @@ import { limits } from '../../core/limits.ts';
 import { isPattern, PATTERNS_EXPECTED } from './file-patterns.ts';
 import type { OutputFiles } from './task-info.ts';
 
+/** A directory named `~` is never wanted, and is dangerous to remove. */
+const withoutTilde = [
+  (path: string) => !/^~[\w.-]*\//.test(path),
+  '"~" is not expanded here: write the whole path',
+] as const;
+
 const filePattern = z
   .string()
   .max(limits.pathBytes)
   .regex(/^[^\0]*[^\0/]$/, 'the name of a file, such as out/%j.txt')
+  .refine(...withoutTilde)
   .refine(isPattern, PATTERNS_EXPECTED);
 
 export const outputRequest = z

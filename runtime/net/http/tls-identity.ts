@@ -8,6 +8,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import type { Logger } from '#actors/ports/actor.ts';
 import { isLoopback } from '#actors/shared/http/server.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { decodePem } from '../../basics/user-text.ts';
 import {
   generateHttpsKey,
   isRenewalDue,
@@ -87,7 +88,7 @@ function createReader(certPath: string, keyPath = certPath): IdentitySource {
       // Taken before reading, so that a concurrent change causes another reload.
       stamps = readStamps();
       try {
-        const [cert, key = cert] = paths.map((path) => readFileSync(path, 'utf8'));
+        const [cert, key = cert] = paths.map((path) => decodePem(readFileSync(path), path));
         return parseIdentity(cert!, key!);
       } catch (cause) {
         throw new MesozooError(

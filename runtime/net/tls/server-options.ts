@@ -10,6 +10,7 @@ import type {
   StoreSettings,
 } from '#actors/coord/api/zookeeper/config/settings.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { decodeSecret } from '../../basics/user-text.ts';
 import { toOpenSslCipher } from './cipher-suites.ts';
 import { LegacyEncryptionError, readPkcs12Certificates } from './pkcs12-certificates.ts';
 
@@ -86,9 +87,7 @@ export function listTlsFiles(settings: SecureClientSettings): readonly string[] 
 /** As in ZooKeeper, a password file takes precedence over an inline password. */
 function readPassword(key: StoreKey, { password, passwordPath }: StoreSettings): string {
   if (passwordPath === undefined) return password ?? '';
-  return readFile(`${key}.passwordPath`, passwordPath)
-    .toString()
-    .replace(/\r?\n$/, '');
+  return decodeSecret(readFile(`${key}.passwordPath`, passwordPath), passwordPath);
 }
 
 function readFile(key: string, path: string): Buffer {

@@ -31,7 +31,7 @@ def choose_context(name: str | None, config: str | None) -> tuple[dict[str, Any]
     base = os.environ.get("XDG_CONFIG_HOME") or os.path.expanduser("~/.config")
     path = Path(explicit or f"{base}/mesozoo/config.json").absolute()
     try:
-        content = json.loads(path.read_text())
+        content = json.loads(path.read_bytes())
     except FileNotFoundError:
         if not (name or explicit):
             return None

@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { isAbsolute, join } from 'node:path';
 import { anyText, optional, parseChecked, record } from '#protocol/core/checks.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import { findProgram } from '../../linux/programs.ts';
 import { EngineError } from './engine.ts';
 
@@ -58,8 +59,8 @@ export async function findLogin(
 function readConfig() {
   const directory = process.env.DOCKER_CONFIG || join(getHomeDirectory(), '.docker');
   const file = join(directory, 'config.json');
-  return readFile(file, 'utf8')
-    .then(JSON.parse)
+  return readFile(file)
+    .then((bytes) => JSON.parse(decodeText(bytes, file)))
     .catch(({ code }: NodeJS.ErrnoException) => {
       // EACCES: HOME belongs to another account, so it has no credentials for this one.
       if (code === 'ENOENT' || code === 'EACCES') return undefined;

@@ -1,5 +1,8 @@
 /** Parses Java's properties format, the syntax of zoo.cfg. */
 
+/** Java reads these files as ISO 8859-1, so their comments are often not UTF-8. */
+export const PROPERTY_COMMENTS = /^[ \t]*[#!].*/gm;
+
 export interface Property {
   readonly key: string;
   readonly value: string;
