@@ -68,10 +68,10 @@ const readers: Record<string, [text: string, read: (path: string) => unknown]> =
     },
   ],
   'config set': [
-    'grün',
+    'grün\n',
     async (path) => {
       const { sent, stderr } = await run(['config', 'set', 'a', '-'], readFileSync(path));
-      return sent?.value ?? stderr;
+      return (sent?.value as string | undefined)?.replace(/\n$/, '') ?? stderr;
     },
   ],
   'context add': [
@@ -139,6 +139,11 @@ test('a JSON file may not have a key twice', () => {
   expect(() => readJob(write('job.json', `{${tasks},\n${tasks}}`))).toThrow(/unique at line 2/);
 });
 
+test('a no-break space in YAML is named', () => {
+  const path = write('job.yaml', 'tasks:\n- name:\u00a0a\n  command: b\n');
+  expect(() => readJob(path)).toThrow('line 2 has a no-break space');
+});
+
 test('sizes and durations are written as in options', async () => {
   expect(
     readTask(
@@ -176,6 +181,7 @@ test.each([
   ['resources: {mem_mb: 1}', 'write "mem"'],
   ['resources: {num_gpus: 1}', 'write "gpus"'],
   ['resources: {mem: lots}', 'resources.mem: Expected a size'],
+  ['resources: {cpus: "1"}', 'without quotes'],
   ['output: {stdout: ~/a.log}', 'output.stdout: "~" is not expanded'],
   ['timeoutseconds: 1', 'Did you mean "timeoutSeconds"?'],
   ['output: {stdot: a}', 'Did you mean "stdout"?'],

@@ -42,6 +42,10 @@ test('only the parts that are never used may have other bytes', () => {
   expect(decodePem(latin1('Jürgen\r\n-----BEGIN'), 'f')).toMatch(/\n-----BEGIN$/);
 });
 
+test('blank lines after a password are no part of it, unlike its spaces', () => {
+  expect(decodeSecret(Buffer.from('a \r\n\r\n  '), 'f')).toBe('a ');
+});
+
 test('a secret of several lines keeps its line ends', () => {
   expect(decodeSecret(Buffer.from('\uFEFFa\r\nb\r\n'), 'f')).toBe('a\r\nb\r\n');
 });

@@ -18,11 +18,11 @@ export function decodeText(bytes: Uint8Array, source: string, unchecked?: RegExp
 }
 
 /**
- * Editors and `echo` end a password with a line end that is not part of it. A text of several lines
+ * Editors and `echo` end a password with line ends that are not part of it. A text of several lines
  * is kept as it is, because OpenSSH refuses a key without its last newline.
  */
 export function decodeSecret(bytes: Uint8Array, source: string): string {
-  return decodeVerbatim(bytes, source).replace(/^([^\r\n]*)\r?\n?$/, '$1');
+  return decodeVerbatim(bytes, source).replace(/^([^\r\n]*)[\r\n]\s*$/, '$1');
 }
 
 /** Keys and certificates are ASCII, and the text before each of them is never used. */

@@ -109,7 +109,7 @@ test('only the passphrase opens the secrets', async () => {
   };
   expect(open('the right passphrase\n')).toEqual(data.loadSecrets());
   expect(() => open('the wrong passphrase')).toThrow('does not decrypt');
-  expect(open(Buffer.from('\uFEFFthe right passphrase\r\n', 'utf16le'))).toEqual(
+  expect(open(Buffer.from('\uFEFFthe right passphrase \r\n', 'utf16le'))).toEqual(
     data.loadSecrets(),
   );
 });

@@ -16,13 +16,13 @@ const TAG_BYTES = 16;
 const SCRYPT_COST = { N: 2 ** 17, r: 8, p: 1, maxmem: 2 ** 28 };
 const PASSPHRASE_LENGTH_MIN = 12;
 
-/** Returns the file's first line. Throws BAD_ARGUMENT or DISK_FAILED. */
+/** Returns the file's first line, without the spaces around it, which nobody would type again. Throws BAD_ARGUMENT or DISK_FAILED. */
 export function readPassphrase(path: string): string {
   return decodePassphrase(readFile(path), path);
 }
 
 function decodePassphrase(bytes: Buffer, path: string): string {
-  const passphrase = decodeText(bytes, path, /\n.*/gs).split('\n')[0]!.normalize();
+  const passphrase = decodeText(bytes, path, /\n.*/gs).split('\n')[0]!.trim().normalize();
   if (passphrase.length >= PASSPHRASE_LENGTH_MIN) return passphrase;
   throw new MesozooError(
     'BAD_ARGUMENT',

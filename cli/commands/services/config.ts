@@ -150,7 +150,8 @@ async function readValue(context: Context, word?: string, file?: string): Promis
   const remedy = "use a service's files or uris instead";
   const path = word ?? file!;
   const bytes = await readInput(context, path, { bytesMax: limits.configValueBytes, remedy });
-  return decodeVerbatim(bytes, toInputLabel(path));
+  // Several lines may be a file that needs its line ends.
+  return decodeVerbatim(bytes, toInputLabel(path)).replace(/^([^\r\n]*)\r\n?$/, '$1\n');
 }
 
 /** Follows the deployments that a new value has started, and returns the exit code. */

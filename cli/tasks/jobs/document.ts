@@ -20,6 +20,12 @@ export interface FieldIssue {
  */
 const ALIASES_MAX = 100_000;
 
+const NUMBER_EXPECTED = {
+  MiB: SIZE_EXPECTED,
+  seconds: TIME_EXPECTED,
+  plain: 'expected a number, without quotes or a unit',
+};
+
 export const documentLimit: InputLimit = {
   bytesMax: limits.documentBytes,
   remedy: 'split it into several files',
@@ -55,8 +61,8 @@ export function findLine(text: string, path: FieldIssue['path']): number {
 }
 
 export function formatIssue({ path, message }: FieldIssue): string {
-  const unit = isTextForNumber({ message }) && getFieldUnit(path.at(-1));
-  if (unit) return `${path.join('.')}: ${unit === 'MiB' ? SIZE_EXPECTED : TIME_EXPECTED}`;
+  if (isTextForNumber({ message }))
+    return `${path.join('.')}: ${NUMBER_EXPECTED[getFieldUnit(path.at(-1)) ?? 'plain']}`;
   // YAML parses unquoted `true` and `022` as a boolean and a number.
   const hint = /expected string, received (number|boolean)/.test(message)
     ? ': put it in quotes'
@@ -91,10 +97,12 @@ function parseYamlOrJson(text: string, source: string, remedy: string): unknown 
     if (issue !== undefined) throw issue;
     return document.toJS({ maxAliasCount: ALIASES_MAX });
   } catch (cause) {
-    throw badArgument(
-      `${source} is not valid ${/\.json$/i.test(source) ? 'JSON' : 'YAML'}: ${(cause as Error).message.trimEnd()}`,
-      cause,
-    );
+    const format = /\.json$/i.test(source) ? 'JSON' : 'YAML';
+    // Text that is copied from a web page has them, and they look like any other space.
+    const at = text.split('\n').findIndex((line) => /(^ *|[:-])\u00a0/.test(line));
+    const hint = at < 0 ? '' : `\nmesozoo: line ${at + 1} has a no-break space: type a plain one`;
+    const reason = (cause as Error).message.trimEnd();
+    throw badArgument(`${source} is not valid ${format}: ${reason}${hint}`, cause);
   }
 }
 

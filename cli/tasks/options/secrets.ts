@@ -7,7 +7,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { NamedSecret } from '#protocol/tasks/spec/named-secrets.ts';
 import { SECRET_PREFIX, SECRET_RECOGNISED_LENGTH } from '#protocol/tasks/spec/task-secrets.ts';
-import { decodeVerbatim } from '#runtime/basics/user-text.ts';
+import { decodeSecret } from '#runtime/basics/user-text.ts';
 import { readInputSync } from '../../core/bounded-input.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -75,7 +75,6 @@ function readVariable(name: string, env: Environment): string {
   );
 }
 
-/** Strips one trailing newline, which editors and `echo` add. */
 function readSecretFile(
   name: string,
   source: string,
@@ -89,7 +88,7 @@ function readSecretFile(
   const limit = { bytesMax: limits.secretsBytes, remedy: "a task's secrets cannot be longer" };
   try {
     const path = source.slice(1);
-    return decodeVerbatim(readInputSync(resolvePath(path), limit), path).replace(/\r?\n$/, '');
+    return decodeSecret(readInputSync(resolvePath(path), limit), path);
   } catch (error) {
     // The name of a file that does not exist may be a password that begins with @.
     const { cause, message } = error as Error;
