@@ -6,13 +6,13 @@
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import {
+  allowUnits,
   extensionKey,
   jobFiles,
   jobSecrets,
   localFile,
   schemaLocation,
 } from '../tasks/job-file.ts';
-import { allowUnits } from '../tasks/text/field-units.ts';
 import { serviceSpec } from './service-spec.ts';
 import { serviceSchedules } from './spec/commands.ts';
 import { applicationName, serviceName } from './spec/names.ts';

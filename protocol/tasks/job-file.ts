@@ -4,8 +4,8 @@
  */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
+import { getFieldUnit } from '../core/validation.ts';
 import { dependency, submitRequest } from './task-request.ts';
-import { allowUnits } from './text/field-units.ts';
 
 const { name } = submitRequest.shape;
 
@@ -74,6 +74,15 @@ export function jobJsonSchema(): object {
     })
     .meta(submitRequest.meta()!);
   return toEditorSchema('A job for mesozoo submit -f', buildJobFileSchema(task));
+}
+
+/** Returns a copy of the JSON schema with which editors accept `mem: 4g` and `timeoutSeconds: 1h`. */
+export function allowUnits<Schema>(schema: Schema): Schema {
+  return JSON.parse(JSON.stringify(schema), (name, field) => {
+    if (!getFieldUnit(name) || typeof field !== 'object') return field;
+    const { description, default: preset, ...rule } = field;
+    return { description, default: preset, anyOf: [rule, { type: 'string', pattern: '^\\d' }] };
+  });
 }
 
 /** Generates JSON Schema draft 7, which all editors support. */

@@ -9,8 +9,8 @@ import {
   serviceSchedules,
 } from '#protocol/services/spec/commands.ts';
 import { toFullName } from '#protocol/services/spec/names.ts';
-import { parseWithUnits } from '#protocol/tasks/text/field-units.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
+import { parseWithUnits } from '../../tasks/jobs/field-units.ts';
 import { fillFields } from './service-reader.ts';
 import type { Variables } from './variables.ts';
 

@@ -12,7 +12,6 @@ import { buildApplicationSchema, fileHeader } from '#protocol/services/service-f
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import type { ServiceSchedulesInput } from '#protocol/services/spec/commands.ts';
 import { serviceNamePattern, toFullName, toShortName } from '#protocol/services/spec/names.ts';
-import { parseWithUnits } from '#protocol/tasks/text/field-units.ts';
 import { decodeText } from '#runtime/basics/user-text.ts';
 import { readInput, toInputLabel } from '../../core/bounded-input.ts';
 import type { Platform } from '../../core/context.ts';
@@ -23,6 +22,7 @@ import {
   formatIssue,
   parseFields,
 } from '../../tasks/jobs/document.ts';
+import { parseWithUnits } from '../../tasks/jobs/field-units.ts';
 import { findLiteralReferences, locateRefusal, mayBeCompose } from './issues.ts';
 import { readSchedules } from './schedule-reader.ts';
 import type { ApplicationScope } from './scope.ts';

@@ -13,10 +13,10 @@ import {
   jobSecrets,
 } from '#protocol/tasks/job-file.ts';
 import { type Dependency, type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
-import { parseWithUnits } from '#protocol/tasks/text/field-units.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import { readLocalFile } from '../options/submit-environment.ts';
 import { badArgument, formatIssue, listFields, parseFields, readText } from './document.ts';
+import { parseWithUnits } from './field-units.ts';
 
 export interface JobDependency extends Partial<Omit<Dependency, 'taskId'>> {
   /** The name of another task of the job. */

@@ -12,7 +12,7 @@ const read = (...words: string[]) =>
   readSecrets(words, { A: 'a=1', EMPTY: '' }, (file) => join(directory, file));
 
 it('reads secrets from variables and files', () => {
-  expect(read('A', 'EMPTY', 'B=@text')).toEqual({ A: 'a=1', EMPTY: '', B: 'two\nlines' });
+  expect(read('A', 'EMPTY', 'B=@text')).toEqual({ A: 'a=1', EMPTY: '', B: 'two\nlines\n' });
 });
 
 it.each([

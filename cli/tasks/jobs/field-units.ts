@@ -3,8 +3,8 @@
  * written as in an option, such as `mem: 4g`. A request has plain numbers.
  */
 import type { z } from 'zod';
-import { getFieldUnit, getValueAt } from '../../core/validation.ts';
-import { parseMebibytes, parseSeconds } from './parse-values.ts';
+import { getFieldUnit, getValueAt } from '#protocol/core/validation.ts';
+import { parseMebibytes, parseSeconds } from '#protocol/tasks/text/parse-values.ts';
 
 const parsers = { MiB: parseMebibytes, seconds: parseSeconds };
 
@@ -19,15 +19,6 @@ export function parseWithUnits<Schema extends z.ZodType>(fields: unknown, schema
       Reflect.set(getValueAt(fields, path.slice(0, -1)) as object, path.at(-1)!, amount);
   }
   return schema.safeParse(fields);
-}
-
-/** Returns a copy of the JSON schema with which editors accept those texts too. */
-export function allowUnits<Schema>(schema: Schema): Schema {
-  return JSON.parse(JSON.stringify(schema), (name, field) => {
-    if (!getFieldUnit(name) || typeof field !== 'object') return field;
-    const { description, default: preset, ...rule } = field;
-    return { description, default: preset, anyOf: [rule, { type: 'string', pattern: '^\\d' }] };
-  });
 }
 
 function listPaths(issues: readonly z.core.$ZodIssue[]): PropertyKey[][] {
