@@ -1,9 +1,12 @@
 /** Entry point of `mesozoo COMMAND`, loaded by the launcher. */
 
+import { isUtf8 } from 'node:buffer';
+import { readFileSync } from 'node:fs';
 import { raiseAddressTimeout } from '#runtime/basics/address-timeout.ts';
 import { isHostStopping } from '#runtime/basics/host-state.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
 import type { Interrupt, Platform } from './core/context.ts';
+import { exitCodes } from './core/exit-codes.ts';
 import { openPipedInput } from './core/input-source.ts';
 import { exitOnOutputError } from './core/output-errors.ts';
 import { createTerminal } from './core/terminal.ts';
@@ -77,6 +80,16 @@ const clusterCommands: CommandTable = {
 };
 
 raiseAddressTimeout();
+
+// Node replaces the bytes of an argument that are not UTF-8, so a file's name would become another.
+if (commandLine.includes('\uFFFD') && !isUtf8(readFileSync('/proc/self/cmdline'))) {
+  const word = process.argv.slice(2).findIndex((one) => one.includes('\uFFFD')) + 1;
+  process.stderr.write(
+    `mesozoo: argument ${word} is not UTF-8 text: use a UTF-8 locale, or rename the file that it names\n`,
+  );
+  process.exit(exitCodes.usage);
+}
+
 // No top-level await: the bundle is CommonJS.
 void runCommandLine(process.argv.slice(2), platform, clusterCommands).then((exitCode) => {
   // A command may have printed an error, and gone on.

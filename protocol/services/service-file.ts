@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
 import {
+  allowUnits,
   extensionKey,
   jobFiles,
   jobSecrets,
@@ -69,7 +70,7 @@ export function buildApplicationSchema<Service extends z.ZodType>(service: Servi
 /** Generates JSON Schema draft 7, in which both forms share the definitions of the fields. */
 export function serviceJsonSchema(): object {
   const convert = (schema: z.ZodType) =>
-    z.toJSONSchema(schema, { io: 'input', target: 'draft-7', unrepresentable: 'any' });
+    allowUnits(z.toJSONSchema(schema, { io: 'input', target: 'draft-7', unrepresentable: 'any' }));
   const { $schema, properties } = convert(serviceFields);
   const { name, ...unnamed } = Object.fromEntries(
     Object.keys(properties!).map((field) => [field, { $ref: `#/definitions/${field}` }]),

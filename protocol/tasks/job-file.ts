@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';
+import { getFieldUnit } from '../core/validation.ts';
 import { dependency, submitRequest } from './task-request.ts';
 
 const { name } = submitRequest.shape;
@@ -75,15 +76,20 @@ export function jobJsonSchema(): object {
   return toEditorSchema('A job for mesozoo submit -f', buildJobFileSchema(task));
 }
 
+/** Returns a copy of the JSON schema with which editors accept `mem: 4g` and `timeoutSeconds: 1h`. */
+export function allowUnits<Schema>(schema: Schema): Schema {
+  return JSON.parse(JSON.stringify(schema), (name, field) => {
+    if (!getFieldUnit(name) || typeof field !== 'object') return field;
+    const { description, default: preset, ...rule } = field;
+    return { description, default: preset, anyOf: [rule, { type: 'string', pattern: '^\\d' }] };
+  });
+}
+
 /** Generates JSON Schema draft 7, which all editors support. */
 export function toEditorSchema(title: string, file: z.ZodType): object {
   return {
     title,
-    ...z.toJSONSchema(file, {
-      io: 'input',
-      target: 'draft-7',
-      unrepresentable: 'any',
-    }),
+    ...allowUnits(z.toJSONSchema(file, { io: 'input', target: 'draft-7', unrepresentable: 'any' })),
     patternProperties: { [extensionKey.source]: {} },
   };
 }

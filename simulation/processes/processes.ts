@@ -1,7 +1,7 @@
 /**
  * The virtual task processes of one host; implements the agent's Processes port. They outlive the
  * agent that started them, leave an exit record for its next run, and vanish when the host crashes.
- * Checkers treat them as ground logOracle.
+ * Checkers treat them as ground truth.
  */
 
 import type { Lending } from '#actors/ports/lending.ts';

@@ -14,6 +14,7 @@ import { type ServiceInput, serviceSpec } from '#protocol/services/service-spec.
 import { portKinds } from '#protocol/tasks/spec/check-kinds.ts';
 import type { Platform } from '../../core/context.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
+import { parseWithUnits } from '../../tasks/jobs/field-units.ts';
 import { readSecrets, toSecretFields } from '../../tasks/options/secrets.ts';
 import { readLocalFile } from '../../tasks/options/submit-environment.ts';
 import { explainIssue } from './issues.ts';
@@ -42,7 +43,7 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
   const { variables, application, env, resolveLocal, createError } = options;
   const validate = (schema: z.ZodType, value: unknown) => {
     if (variables?.issues.length) throw createError(variables.issues);
-    const { error } = schema.safeParse(value);
+    const { error } = parseWithUnits(value, schema);
     if (error) throw createError(error.issues.flatMap(explainIssue));
   };
   const readField = <Value>(field: FieldIssue['path'], read: () => Value): Value => {
