@@ -4,6 +4,7 @@ import { InvalidArgumentError } from 'commander';
 import { limits } from '#protocol/core/limits.ts';
 import { IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import { type TaskSignal, taskSignals } from '#protocol/tasks/spec/signals.ts';
+import { parseMebibytes } from '#protocol/tasks/text/parse-values.ts';
 import { formatStrftime, getDayNumber } from '../format/strftime.ts';
 import { createTimeParser, formatLocalDate } from '../format/times.ts';
 import type { Reader } from './getopt.ts';
@@ -38,11 +39,9 @@ export const countRange: Reader<{ min: number; max: number }> = {
 export const mebibytes: Reader<number> = {
   expected: 'megabytes, or a number with K, M, G or T',
   read(text) {
-    const [, amount, unit = 'M'] =
-      /^(\d+(?:\.\d+)?)(?:([KMGT])I?B?)?$/.exec(text.toUpperCase()) ?? [];
-    return amount === undefined
-      ? undefined
-      : Math.ceil(Number(amount) * 1024 ** ('KMGT'.indexOf(unit) - 1));
+    // Slurm has no unit for bytes, and allows no space.
+    const amount = /^[\d.]+([kmgt]\w*)?$/i.test(text) ? parseMebibytes(text) : undefined;
+    return amount && Math.ceil(amount);
   },
 };
 
@@ -74,21 +73,17 @@ export const createTimeReader = (towards: 'future' | 'past'): Reader<number> => 
 
 const NAMED_TIMES = { elevenses: '11:00', fika: '15:00', teatime: '16:00' };
 
-/** Rewrites Slurm's `12/31/27-16:00`, `123127`, `12.31`, `4pm` and `teatime` in ISO's forms. */
+/** Rewrites Slurm's `12/31/27-16:00`, `123127`, `12.31` and `teatime` in ISO's forms. */
 function normalizeTime(text: string, towards: 'future' | 'past'): string {
   const toDate = (_: string, month: string, day: string, year?: string) => {
     const [today, date] = [formatLocalDate(Date.now()), `${month}-${day}`];
     const isNextYear = towards === 'future' && date < today.slice(5);
-    return `${year ? `20${year}` : Number(today.slice(0, 4)) + Number(isNextYear)}-${date}t`;
+    return `${year ? `20${year}` : Number(today.slice(0, 4)) + Number(isNextYear)}-${date} `;
   };
   return text
     .toLowerCase()
     .replace(/elevenses|fika|teatime/, (name) => NAMED_TIMES[name as keyof typeof NAMED_TIMES])
-    .replace(
-      /(\d\d?)((?::\d\d){0,2}) ?([ap])m$/,
-      (_, hours, rest, half) => `${(hours % 12) + (half === 'p' ? 12 : 0)}${rest || ':00'}`,
-    )
-    .replace(/^(\d\d)[/.]?(\d\d)(?:[/.]?(\d\d))?(?:$|[-t ](?=\d\d?:))/, toDate);
+    .replace(/^(\d\d)[/.]?(\d\d)(?:[/.]?(\d\d))?(?:$|[-t ](?=\d\d?(?::| ?[ap]m)))/, toDate);
 }
 
 export const signalName: Reader<TaskSignal> = {

@@ -1,6 +1,7 @@
 /** Placement constraints: conditions on an agent's attributes, `hostname` or `agentId`. */
 import { RE2JS } from 're2js';
 import { z } from 'zod';
+import { parseRule, RULE_EXPECTED } from '../tasks/text/constraint-rules.ts';
 
 const value = z.string().max(1024);
 
@@ -87,8 +88,9 @@ const PATTERNS_MAX = 8;
 export const PATTERN_PROGRAM_MAX = 1000;
 
 /** Stops at the first invalid pattern, because compiling a large one takes a while too. */
-export const constraints = z
-  .array(constraint)
+const constraintList = z
+  // `type` tells editors of the rules that `expandRules` accepts.
+  .array(constraint.meta({ type: ['object', 'string'] }))
   .max(32)
   .superRefine((all, context) => {
     let count = 0;
@@ -100,8 +102,22 @@ export const constraints = z
       context.addIssue({ code: 'custom', path: [at, 'like'], message });
       return;
     }
-  })
-  .default([]);
+  });
+
+/** A union of the two forms would lose the precise errors of an object's fields. */
+export const constraints = z.preprocess(expandRules, constraintList).default([]);
+
+/** Replaces each rule, such as `rack=r1`, by its constraints. */
+function expandRules(all: z.input<typeof constraintList>, context: z.RefinementCtx): unknown {
+  if (!Array.isArray(all)) return all;
+  return all.flatMap((one: unknown, at) => {
+    if (typeof one !== 'string') return [one];
+    const parsed = parseRule(one);
+    if (parsed === undefined)
+      context.addIssue({ code: 'custom', path: [at], message: RULE_EXPECTED });
+    return parsed ?? [];
+  });
+}
 
 /**
  * Compiles a `like` pattern for whole-value matching. RE2 runs in linear time, which matters

@@ -3,6 +3,7 @@
  * resources.
  */
 import { limits } from '../core/limits.ts';
+import { parseMebibytes } from '../tasks/text/parse-values.ts';
 import { fromAmounts, inUnits, type Quantities } from './quantities.ts';
 import { roundUpTinyAmount, validateResourceName } from './resources.ts';
 
@@ -15,14 +16,7 @@ export type Quota = { readonly amounts: Quantities } | { readonly fraction: numb
 export const QUOTA_EXAMPLES = 'an amount such as "cpus=4,mem=8G", or a percentage such as "25%"';
 
 const PERCENTAGE = /^(\d+(?:\.\d+)?)\s*%$/;
-const AMOUNT = /^(\d+(?:\.\d+)?)\s*(?:([KMGT])(?:i?B)?)?$/i;
 /** Memory and disk are counted in MiB. */
-const mebibytesByUnit: Readonly<Record<string, number>> = {
-  K: 1 / 1024,
-  M: 1,
-  G: 1024,
-  T: 1024 * 1024,
-};
 const inMebibytes: ReadonlySet<string> = new Set(['mem', 'disk']);
 
 /**
@@ -46,15 +40,14 @@ function parseAmount(assignment: string): readonly [name: string, amount: number
   if (text === undefined || more.length > 0) throw new SyntaxError(`expected ${QUOTA_EXAMPLES}`);
   const error = validateResourceName(name);
   if (error !== undefined) throw new SyntaxError(error);
-  const match = AMOUNT.exec(text);
-  const unit = match?.[2]?.toUpperCase();
-  if (match === null || (unit !== undefined && !inMebibytes.has(name)))
+  const amount = inMebibytes.has(name) || /^[\d.]+$/.test(text) ? parseMebibytes(text) : undefined;
+  if (amount === undefined)
     throw new SyntaxError(
       inMebibytes.has(name)
         ? `"${name}" takes MiB, or K, M, G or T: ${name}=8G`
         : `"${name}" takes a number: ${name}=4`,
     );
-  return [name, Number(match[1]) * (unit === undefined ? 1 : mebibytesByUnit[unit]!)];
+  return [name, amount];
 }
 
 function toQuota(entries: readonly (readonly [name: string, amount: number])[]): Quota {
@@ -83,7 +76,6 @@ export function formatQuota(quota: Quota): string {
 
 function formatAmount(name: string, amount: number): string {
   if (!inMebibytes.has(name) || amount === 0) return String(amount);
-  for (const unit of ['T', 'G'])
-    if (amount % mebibytesByUnit[unit]! === 0) return `${amount / mebibytesByUnit[unit]!}${unit}`;
-  return `${amount}M`;
+  if (amount % 1024 ** 2 === 0) return `${amount / 1024 ** 2}T`;
+  return amount % 1024 === 0 ? `${amount / 1024}G` : `${amount}M`;
 }

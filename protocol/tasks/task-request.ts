@@ -253,7 +253,7 @@ export const submitRequest = z
       .default(0)
       .describe('Within a queue, higher priorities run first; above 0 only for its managers'),
     constraints: constraints.describe(
-      "Conditions on the agent's attributes, hostname or agentId; all must hold",
+      "Conditions on the agent's attributes, hostname or agentId; all must hold. Each may also be a rule of `--where`, such as `rack=r1`",
     ),
     placement: z
       .enum(['pack', 'spread'])

@@ -16,6 +16,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { isCustomName, type PortRange, scalarNames } from '#protocol/resources/resources.ts';
 import { DEFAULT_DNS_PORT } from '#protocol/services/catalog.ts';
 import { attributes, customResources, healthCheck } from './agent-attributes.ts';
+import { convertUnit } from './option-units.ts';
 import { parseReplyPrefixes } from './reply-prefixes.ts';
 
 const token = z
@@ -418,6 +419,7 @@ export function readConfig<Kind extends ProcessKind>(
     if (value !== undefined && value !== '') raw[field] = value;
   }
   Object.assign(raw, readArguments(args));
+  for (const [field, text] of Object.entries(raw)) raw[field] = convertUnit(field, text);
   const roleSecret = env[`MESOZOO_${kind.toUpperCase()}_SECRET`];
   if (roleSecret) raw.natsSecret = roleSecret;
   const hasOtherLogin =

@@ -6,6 +6,7 @@
 import { z } from 'zod';
 import { hostAddress } from '#protocol/cluster/host-api.ts';
 import { attributes, customResources, healthCheck } from '#runtime/process/agent-attributes.ts';
+import { convertUnit } from '#runtime/process/option-units.ts';
 
 export interface Setting {
   /**
@@ -40,10 +41,12 @@ export interface Setting {
 const PORT_OFFSET_MAX = 30_000;
 
 /** Parses a decimal integer. `Number` alone would accept "" and "0x3". */
-export function integerOption(min: number, max: number) {
+/** With the option's `name`, a size or duration may have a unit. */
+export function integerOption(min: number, max: number, name = '') {
   const expected = `expected a whole number from ${min} to ${max}`;
   return z.coerce
     .string()
+    .overwrite((text) => convertUnit(name, text))
     .regex(/^\d+$/, expected)
     .transform(Number)
     .refine((value) => value >= min && value <= max, expected);
@@ -117,14 +120,14 @@ export const settingsTable = {
     section: 'host',
     argument: 'n',
     help: "how long this host's masters wait for an unreachable agent (default: 30 for services, 300 for repeatable jobs, no limit for others)",
-    schema: integerOption(1, 31_536_000).optional(),
+    schema: integerOption(1, 31_536_000, 'agentRemoveSeconds').optional(),
     childVariable: 'MESOZOO_AGENT_REMOVE_SECONDS',
   },
   warningSecondsMax: {
     section: 'host',
     argument: 'n',
     help: 'longest time that this host leaves a preempted, drained or stopped task after its warning (default: 300)',
-    schema: integerOption(0, 86_400).optional(),
+    schema: integerOption(0, 86_400, 'warningSecondsMax').optional(),
     childVariable: 'MESOZOO_WARNING_SECONDS_MAX',
   },
   proxyHost: {
@@ -194,7 +197,7 @@ export const settingsTable = {
     section: 'clients',
     argument: 'n',
     help: "limit on the size of all clients' znodes (default: what the smallest coord can hold, at most 1024)",
-    schema: integerOption(1, 1_048_576).optional(),
+    schema: integerOption(1, 1_048_576, 'znodeDataMib').optional(),
     since: '1.4',
     childVariable: 'MESOZOO_ZNODE_DATA_MIB',
   },

@@ -55,6 +55,7 @@ export const sharedFiles: ReadonlySet<string> = new Set([
   'tasks/task-groups.ts',
   'tasks/task-states.ts',
   'tasks/text/abbreviate.ts',
+  'tasks/text/constraint-rules.ts',
   'tasks/text/format-explanation.ts',
   'tasks/text/format-result.ts',
   'tasks/text/parse-values.ts',

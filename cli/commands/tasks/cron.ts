@@ -17,7 +17,7 @@ import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatPairs, formatTable } from '../../format/table.ts';
 import { truncate } from '../../format/text-width.ts';
-import { formatLocalTime } from '../../format/times.ts';
+import { formatLocalTime, requireKnownLocalZone } from '../../format/times.ts';
 import { runSession } from '../../tasks/attached/session.ts';
 import {
   createSubmitEnvironment,
@@ -228,8 +228,10 @@ async function followRun(context: Context, tasks: readonly TaskRef[]): Promise<n
 }
 
 function getLocalTimeZone(): string {
+  requireKnownLocalZone();
   const zone: string | undefined = Intl.DateTimeFormat().resolvedOptions().timeZone;
-  if (zone !== undefined && zone !== 'Etc/Unknown') return zone;
+  // For TZ=GMT+1, which is west of Greenwich, Intl gives the offset +01:00.
+  if (zone !== undefined && !/^(Etc\/Unknown|[+-])/.test(zone)) return zone;
   throw new MesozooError(
     'BAD_ARGUMENT',
     'cannot determine the name of your time zone (TZ); specify one, as in --tz Europe/Berlin',

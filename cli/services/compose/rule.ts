@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { serviceFields } from '#protocol/services/service-file.ts';
 import { extensionKey } from '#protocol/tasks/job-file.ts';
 import type { ParameterKey } from '#protocol/tasks/spec/docker-parameters.ts';
+import { parseSeconds } from '#protocol/tasks/text/parse-values.ts';
 
 /** What one key adds to a service. The maps of several fragments are merged, and their lists joined. */
 export type Fragment = Partial<z.input<typeof serviceFields>>;
@@ -109,24 +110,11 @@ export const texts = z.array(z.string());
 /** Compose prints bytes as text, and cpus as text or as a number, depending on its version. */
 export const amount = z.coerce.number();
 
-const unitSeconds: Readonly<Record<string, number>> = {
-  h: 3600,
-  m: 60,
-  s: 1,
-  ms: 1e-3,
-  µs: 1e-6,
-  ns: 1e-9,
-};
-
 /** Converts a duration of Go, such as `1m30s`, to seconds. */
 export const duration = z
   .string()
-  .regex(/^([\d.]+(h|m|[mµn]?s))+$/, 'expected a duration such as 1m30s')
-  .transform((text) =>
-    text
-      .matchAll(/([\d.]+)(\D+)/g)
-      .reduce((sum, [, count, unit]) => sum + Number(count) * unitSeconds[unit!]!, 0),
-  );
+  .transform(parseSeconds)
+  .pipe(z.number('expected a duration such as 1m30s'));
 
 export function toParameters(key: ParameterKey, ...values: unknown[]): Fragment {
   return { container: { parameters: values.map((value) => ({ key, value: String(value) })) } };

@@ -4,7 +4,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { GPU_ATTRIBUTE } from '#protocol/resources/gpu-models.ts';
 import { isCustomName } from '#protocol/resources/names.ts';
-import { parseConstraint, RULE_EXPECTED } from '#protocol/tasks/text/parse-values.ts';
+import { parseRule, RULE_EXPECTED } from '#protocol/tasks/text/constraint-rules.ts';
 import { requireValue } from '../../core/arguments.ts';
 
 /**
@@ -15,7 +15,7 @@ export function collectConstraints(
   text: string,
   previous: readonly Constraint[] = [],
 ): readonly Constraint[] {
-  return [...previous, requireValue(parseConstraint(text), RULE_EXPECTED)];
+  return [...previous, ...requireValue(parseRule(text), RULE_EXPECTED)];
 }
 
 /**

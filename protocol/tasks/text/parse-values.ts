@@ -1,63 +1,60 @@
 /**
- * Parses values as users type them, on the command line and in the web UI. Each parser returns
- * undefined for invalid input.
+ * The grammars of sizes and durations, wherever users type them. Each parser returns undefined for
+ * invalid input. Browsers load this file, so it imports no library.
  */
-import type { Constraint } from '../../resources/constraints.ts';
 
-export const SIZE_EXPECTED = 'Expected a size such as 512 (MiB), 64m or 1.5g.';
-export const TIME_EXPECTED = 'Expected a time such as 30, 90s, 5m or 1h.';
-export const RULE_EXPECTED =
-  'Expected for example rack=r1, rack=r1,r2, rack!=r1, host~web.*, rack (has one), rack:unique or rack:2.';
+export const SIZE_EXPECTED = 'Expected a size such as 512 (MiB), 64m, 512Mi or 1.5g.';
+export const TIME_EXPECTED = 'Expected a time such as 30, 90s, 5m or 1h. 1h30m and 01:30:00 work too.';
 
-const unitMebibytes: Readonly<Record<string, number>> = {
-  '': 1,
-  k: 1 / 1024,
-  m: 1,
-  g: 1024,
-  t: 1024 * 1024,
-};
+const NUMBER = String.raw`\d{1,15}(?:\.\d+)?|\.\d+`;
+const SIZE = new RegExp(`^(${NUMBER}) *(?:([kmgt])i?b?|(b))?$`, 'i');
 
-/** `512` and `512m` are MiB, `1.5g` is 1536. */
+/** A bare number is MiB. As in Docker and Slurm, every unit is binary: `1.5g` and `1.5GB` are 1536. */
 export function parseMebibytes(text: string): number | undefined {
-  const match = /^(\d+(?:\.\d+)?)\s*([kmgt]?)(?:i?b)?$/i.exec(text.trim());
-  return match === null ? undefined : Number(match[1]) * unitMebibytes[match[2]!.toLowerCase()]!;
+  const [, count, prefix, bytes] = SIZE.exec(text.trim()) ?? [];
+  if (count === undefined) return undefined;
+  return Number(count) * 1024 ** ('bkmgt'.indexOf((prefix ?? bytes ?? 'm').toLowerCase()) - 2);
 }
 
-const unitSeconds: Readonly<Record<string, number>> = {
-  '': 1,
-  ms: 0.001,
-  s: 1,
-  m: 60,
-  h: 3600,
-  d: 86_400,
-};
+/** Months and years are missing, because their length varies. */
+const TIME_UNITS: readonly (readonly [names: RegExp, seconds: number])[] = [
+  [/^(w|wks?|weeks?)$/i, 604_800],
+  [/^(d|days?)$/i, 86_400],
+  [/^(h|hrs?|hours?)$/i, 3600],
+  // A capital M is a month in systemd and elsewhere.
+  [/^m$/, 60],
+  [/^(mins?|minutes?)$/i, 60],
+  [/^(s|secs?|seconds?)$/i, 1],
+  [/^(ms|msecs?|milliseconds?)$/i, 1e-3],
+  [/^[uµμ]s$/, 1e-6],
+  [/^ns$/, 1e-9],
+];
+const BARE_NUMBER = new RegExp(`^(${NUMBER})$`);
+const TERM = new RegExp(String.raw`(${NUMBER}) *(\p{L}+) *`, 'guy');
+/** Two parts are not enough: `1:30` is hours and minutes to some, and minutes and seconds to Slurm. */
+const CLOCK = /^(?:(\d{1,9})-)?(\d{1,9}):([0-5]\d):([0-5]\d)$/;
 
-/** Parses `90`, `90s` or `1.5h` into seconds. */
-export function parseSeconds(text: string): number | undefined {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text.trim());
-  return match === null ? undefined : Number(match[1]) * unitSeconds[match[2] ?? '']!;
+/** Parses `90`, `90s`, `1.5h`, `5 min`, `1h30m`, `01:30:00` or `2-12:00:00` into seconds. */
+export function parseSeconds(written: string): number | undefined {
+  const text = written.trim();
+  if (BARE_NUMBER.test(text)) return Number(text);
+  const [, days = 0, hours, minutes, seconds] = CLOCK.exec(text) ?? [];
+  if (hours === undefined) return sumTerms(text);
+  return ((Number(days) * 24 + Number(hours)) * 60 + Number(minutes)) * 60 + Number(seconds);
 }
 
-/** Parses a constraint such as `rack=r1`. */
-export function parseConstraint(text: string): Constraint | undefined {
-  const match = /^([^=!~:\s]+)(?:(!=|=|~|:)(.*))?$/.exec(text.trim());
-  if (match === null) return undefined;
-  const [, name, sign, value = ''] = match;
-  const attribute = name === 'host' ? 'hostname' : name!;
-  const values = value.split(',');
-  switch (sign) {
-    case '=':
-      return values.length === 1 ? { attribute, equals: value } : { attribute, in: values };
-    case '!=':
-      return { attribute, not: value };
-    case '~':
-      return { attribute, like: value };
-    case ':':
-      if (value === 'unique') return { attribute, unique: true };
-      return /^\d{1,7}$/.test(value) ? { attribute, atMost: Number(value) } : undefined;
-    default:
-      return { attribute, exists: true };
+/** Units must descend, because `1m30m` is more likely a slip than 31 minutes. */
+function sumTerms(text: string): number | undefined {
+  let [sum, length, previousSeconds] = [0, 0, Number.POSITIVE_INFINITY];
+  for (const [term, count, unit] of text.matchAll(TERM)) {
+    const unitSeconds = TIME_UNITS.find(([names]) => names.test(unit!))?.[1];
+    if (unitSeconds === undefined || unitSeconds >= previousSeconds) return undefined;
+    sum += Number(count) * unitSeconds;
+    length += term.length;
+    previousSeconds = unitSeconds;
   }
+  // Rounded, because 1.1 * 3600 is 3960.0000000000005.
+  return length > 0 && length === text.length ? Number(sum.toPrecision(15)) : undefined;
 }
 
 const INTERPRETER = /^(sh|bash|python[\d.]*|node|perl|ruby|Rscript|julia)$/;

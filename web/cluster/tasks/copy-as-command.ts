@@ -4,6 +4,7 @@ import { getInboxPrefix, LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { quoteShellWordIfNeeded } from '../../../protocol/core/shell-quote.ts';
 import type { Constraint } from '../../../protocol/resources/constraints.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import { formatRules, isWritableAsRules } from '../../../protocol/tasks/text/constraint-rules.ts';
 import type { Session } from '../../model/relay-protocol.ts';
 
 /** Short enough for a phone. */
@@ -52,21 +53,6 @@ export function formatSize(mebibytes: number): string {
 export function formatSeconds(seconds: number): string {
   if (seconds % 3600 === 0) return `${seconds / 3600}h`;
   return seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`;
-}
-
-/** Returns one `--where` rule per condition of the constraint. No rule can express its `or`. */
-export function formatRules(constraint: Constraint): readonly string[] {
-  const { attribute, equals, not, like, exists, unique, atMost } = constraint;
-  const suffixes = [
-    equals !== undefined && `=${equals}`,
-    constraint.in !== undefined && `=${constraint.in.join(',')}`,
-    not !== undefined && `!=${not}`,
-    like !== undefined && `~${like}`,
-    exists === true && '',
-    unique === true && ':unique',
-    atMost !== undefined && `:${atMost}`,
-  ];
-  return suffixes.filter((suffix) => suffix !== false).map((suffix) => attribute + suffix);
 }
 
 /** For display: `ssd or rack=r1`. */
@@ -121,7 +107,10 @@ export function formatSubmitCommand(request: SubmitInput): {
     ['at-once', array?.values && array.atOnce],
     ['max-fails', array?.maxFails],
     ...dependsOn.map((one) => ['depends-on', formatDependency(one)] as const),
-    ...constraints.flatMap(formatRules).map((rule) => ['where', rule] as const),
+    ...constraints
+      .filter(isWritableAsRules)
+      .flatMap(formatRules)
+      .map((rule) => ['where', rule] as const),
     ...artifacts.map((path) => ['artifact', path] as const),
     ['nodes', gang && Math.ceil(gang.ranks / (gang.perAgent ?? 1))],
     ['tasks-per-node', gang?.perAgent],
@@ -155,7 +144,7 @@ export function formatSubmitCommand(request: SubmitInput): {
     pieces.push(['--', ...[...words, ...values].map(quoteShellWordIfNeeded)].join(' '));
   const omitted = [
     ...Object.keys(others),
-    ...(constraints.some(({ exists }) => exists === false) ? ['constraints'] : []),
+    ...(constraints.every(isWritableAsRules) ? [] : ['constraints']),
     // The command keeps the first alternative, so its task runs only where the original could.
     ...(constraints.some(({ or }) => or?.length) ? ['alternative constraints'] : []),
   ];

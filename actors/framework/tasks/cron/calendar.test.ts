@@ -1,5 +1,6 @@
+import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Calendar } from './calendar.ts';
+import { Calendar, createCheckedCalendar } from './calendar.ts';
 
 // Berlin skips 2:00 to 3:00 on 28 March 2027, and repeats that hour on 31 October. Times here are
 // UTC.
@@ -22,4 +23,39 @@ test.each([
     atMs = calendar.after(atMs)!;
     expect(new Date(atMs).toISOString()).toBe(`2027-${time}:00.000Z`);
   }
+});
+
+test.each(['BST', 'ist', 'AST', 'CST', 'PST', 'EST', 'CEST', 'UTC+1', 'Europe/Berlim'])(
+  'a new schedule cannot have the zone %s',
+  (zone) => expect(() => createCheckedCalendar('@daily', zone)).toThrow(/such as Europe\/Berlin/),
+);
+
+test.each(['0 0 12 ? * 2', '0 12 * * ? *'])(
+  'a new schedule cannot be %j of Quartz or AWS',
+  (text) => {
+    expect(() => createCheckedCalendar(text, 'UTC')).toThrow(/instead of \?/);
+  },
+);
+
+test('a stored schedule keeps its times', () => {
+  const fromMs = Date.parse('2027-01-05T13:00Z');
+  expect(new Calendar('0 3 1 7 *', 'BST').after(fromMs)).toBe(Date.parse('2027-06-30T21:00Z'));
+  expect(new Calendar('0 0 12 * * ?', 'UTC').after(fromMs)).toBe(Date.parse('2027-01-06T12:00Z'));
+});
+
+test('a schedule is due at its local time in any zone, and no abbreviation names a place', () => {
+  const zones = fc.constantFrom('UTC', 'CET', ...Intl.supportedValuesOf('timeZone'));
+  const abbreviations = fc.stringMatching(/^[A-Z][DS]T$/).filter((name) => name !== 'HST');
+  fc.assert(
+    fc.property(
+      zones,
+      abbreviations,
+      fc.integer({ min: 1.8e9, max: 2e9 }),
+      (timeZone, short, seconds) => {
+        const atMs = createCheckedCalendar('30 12 * * *', timeZone).after(seconds * 1000)!;
+        expect(new Date(atMs).toLocaleTimeString('en-GB', { timeZone })).toBe('12:30:00');
+        expect(() => createCheckedCalendar('@daily', short)).toThrow(/no time zone/);
+      },
+    ),
+  );
 });

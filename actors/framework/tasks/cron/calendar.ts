@@ -3,6 +3,7 @@
  */
 import { Cron } from 'croner';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { isTimeZone } from '#protocol/tasks/text/time-zones.ts';
 
 const EXPECTED =
   'expected minute, hour, day, month and weekday, such as "30 2 * * mon-fri", or @hourly, @daily, @weekly, @monthly';
@@ -29,13 +30,9 @@ export class Calendar {
   /** Throws BAD_REQUEST for an invalid expression or time zone. */
   constructor(expression: string, timeZone: string) {
     this.zone = createZoneFormat(timeZone);
-    const invalid = (reason: string) =>
-      new MesozooError(
-        'BAD_REQUEST',
-        `the schedule ${JSON.stringify(expression)} is not valid (${reason}): ${EXPECTED}`,
-      );
     // Croner would parse this as a date.
-    if (expression.includes(':')) throw invalid('use submit --begin to run a task once');
+    if (expression.includes(':'))
+      throw createExpressionError(expression, 'use submit --begin to run a task once');
     const words = expression.trim().split(/\s+/);
     const seconds = words.splice(0, words.length > FIELD_RANGES.length ? 1 : 0);
     const fields = words.map((word, at) => normalizeField(word, FIELD_RANGES[at]));
@@ -54,7 +51,10 @@ export class Calendar {
       this.cron = createCron(timeZone);
       this.localCron = isFixed ? createCron('UTC') : undefined;
     } catch (error) {
-      throw invalid((error as Error).message.replace(/^Cron\w*: |\.$/g, ''));
+      throw createExpressionError(
+        expression,
+        (error as Error).message.replace(/^Cron\w*: |\.$/g, ''),
+      );
     }
   }
 
@@ -82,6 +82,22 @@ export class Calendar {
       /([+-])(\d+):(\d+)/.exec(this.zone.format(wallMs)) ?? [];
     return (sign === '-' ? -60_000 : 60_000) * (Number(hours) * 60 + Number(minutes));
   }
+}
+
+/**
+ * Returns the calendar of a new schedule. Throws BAD_REQUEST, also for what would be misread but
+ * keeps its meaning in a stored schedule.
+ */
+export function createCheckedCalendar(expression: string, timeZone: string): Calendar {
+  if (!isTimeZone(timeZone)) throw createZoneError(timeZone);
+  // Every expression of Quartz or AWS has a "?". Their weekdays start at 1 for Sunday, and the
+  // sixth field of AWS is the year.
+  if (expression.includes('?'))
+    throw createExpressionError(
+      expression,
+      'write * instead of ?, and note that weekday 1 is Monday',
+    );
+  return new Calendar(expression, timeZone);
 }
 
 function findNextRun(cron: Cron, wallMs: number): number | undefined {
@@ -117,9 +133,20 @@ function createZoneFormat(timeZone: string): Intl.DateTimeFormat {
   try {
     return new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' });
   } catch {
-    throw new MesozooError(
-      'BAD_REQUEST',
-      `there is no time zone ${JSON.stringify(timeZone)}: expected a name such as Europe/Berlin or UTC`,
-    );
+    throw createZoneError(timeZone);
   }
+}
+
+function createExpressionError(expression: string, reason: string): MesozooError {
+  return new MesozooError(
+    'BAD_REQUEST',
+    `the schedule ${JSON.stringify(expression)} is not valid (${reason}): ${EXPECTED}`,
+  );
+}
+
+function createZoneError(timeZone: string): MesozooError {
+  return new MesozooError(
+    'BAD_REQUEST',
+    `there is no time zone ${JSON.stringify(timeZone)}: expected a name such as Europe/Berlin or UTC`,
+  );
 }

@@ -25,7 +25,7 @@ import type { Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import type { Admission } from '../submit/admission.ts';
-import { Calendar } from './calendar.ts';
+import { createCheckedCalendar } from './calendar.ts';
 import { assessEnd, assessSchedule, computeOverdueAtMs } from './outcomes.ts';
 import {
   buildRun,
@@ -135,7 +135,7 @@ export class CronScheduler {
   /** Returns a schedule for `put`, with the progress of its predecessor. Throws BAD_REQUEST. */
   build(name: string, fields: Omit<Definition, 'addedAtMs'>): Schedule {
     const definition = { ...fields, addedAtMs: this.deps.clock.wallMs() };
-    const calendar = new Calendar(fields.schedule, fields.timeZone);
+    const calendar = createCheckedCalendar(fields.schedule, fields.timeZone);
     const progress = this.store.byName.get(name)?.progress ?? { paused: false, runs: 0 };
     const schedule = { name, definition, calendar, progress };
     if (findNextDueMs(schedule, this.deps.clock.wallMs()) !== undefined) return schedule;

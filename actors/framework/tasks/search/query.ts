@@ -13,6 +13,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { resolveStates, stateGroups } from '#protocol/tasks/task-groups.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
+import { parseSeconds } from '#protocol/tasks/text/parse-values.ts';
 import { createMatcher } from '../store/filter.ts';
 
 type Predicate = (row: Columns) => boolean;
@@ -38,14 +39,6 @@ export interface Query {
   /** Matches that are counted, but not found. Unlike `matches`, it may read a task's record. */
   readonly isOmitted?: Predicate;
 }
-
-const UNITS_MS: Readonly<Record<string, number>> = {
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-  w: 604_800_000,
-};
 
 /** A term of a query. The predicate alone decides what matches. */
 type Condition = Pick<Query, 'matches' | 'hints' | 'ids'>;
@@ -178,9 +171,11 @@ function parseStates(value: string): readonly TaskState[] {
 
 /** Returns milliseconds. */
 function parseAge(key: string, value: string): number {
-  const [, count, unit] = /^(\d{1,9}(?:\.\d+)?)([smhdw])$/.exec(value) ?? [];
-  if (unit === undefined) throw createQueryError(`"${key}:" takes 30m, 2h or 7d, not "${value}".`);
-  return Number(count) * UNITS_MS[unit]!;
+  // As with `ps --since`, a bare number and `08:00:00` would be read as a year or a time of day.
+  const seconds = /[a-z]$/i.test(value) ? parseSeconds(value) : undefined;
+  if (seconds === undefined)
+    throw createQueryError(`"${key}:" takes 30m, 2h or 7d, not "${value}".`);
+  return seconds * 1000;
 }
 
 function isInRole(queue: string, role: string): boolean {

@@ -6,15 +6,19 @@
 import { quoteShellWordIfNeeded } from '../../../../protocol/core/shell-quote.ts';
 import type { SubmitInput } from '../../../../protocol/tasks/task-request.ts';
 import {
+  formatRules,
+  isWritableAsRules,
+  parseRules,
+  RULE_EXPECTED,
+} from '../../../../protocol/tasks/text/constraint-rules.ts';
+import {
   deriveTaskName,
-  parseConstraint,
   parseMebibytes,
   parseSeconds,
-  RULE_EXPECTED,
   SIZE_EXPECTED,
   TIME_EXPECTED,
 } from '../../../../protocol/tasks/text/parse-values.ts';
-import { formatArray, formatRules, formatSeconds, formatSize } from '../copy-as-command.ts';
+import { formatArray, formatSeconds, formatSize } from '../copy-as-command.ts';
 
 export interface Field {
   /** The dotted path in the request. */
@@ -104,12 +108,11 @@ export const advancedFields: readonly Field[] = [
     path: 'constraints',
     label: 'Constraints',
     hint: 'On agent attributes: rack=r1 host~web.* ssd',
-    read: (text) => parseAll(text.split(/\s+/), parseConstraint),
+    read: parseRules,
     expected: RULE_EXPECTED,
     write: (all: NonNullable<SubmitInput['constraints']>) => {
       const rules = all.flatMap(formatRules);
-      return all.some(({ or }) => or) ||
-        rules.length < all.length ||
+      return all.some((one) => one.or || !isWritableAsRules(one)) ||
         rules.some((rule) => /\s/.test(rule))
         ? undefined
         : rules.join(' ');
