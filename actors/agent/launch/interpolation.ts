@@ -3,9 +3,10 @@
  * never stored, so the values of secrets reach neither the journal nor the master.
  */
 
+import { findScript } from '#protocol/core/shell-script.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
 import { formatHostPort } from '#protocol/services/catalog.ts';
-import { findScript, renderScript } from '#protocol/services/interpolation/shell.ts';
+import { renderScript } from '#protocol/services/interpolation/shell.ts';
 import {
   listPlaceholders,
   type Placeholder,

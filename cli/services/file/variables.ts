@@ -1,7 +1,7 @@
 /** Fills in `${{ var.NAME }}`, and leaves the other references to the agent. */
 import { MesozooError } from '#protocol/core/errors.ts';
+import { isPlainWord } from '#protocol/core/shell-script.ts';
 import type { FieldPath, TextKind } from '#protocol/services/interpolation/fields.ts';
-import { isPlainWord } from '#protocol/services/interpolation/shell.ts';
 import {
   formatParts,
   type Part,

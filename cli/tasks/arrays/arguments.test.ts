@@ -18,6 +18,7 @@ test.each([
   ['after the command', ['wc', '-l', ':::', 'a', 'b c'], ['wc', '-l', '{}']],
   ['in place of {}', ['cp', '{}', '/tmp', ':::', 'a', 'b c'], ['cp', '{}', '/tmp']],
   ['after a shell string', ['gzip -9', ':::', 'a', 'b c'], ['gzip -9 {}']],
+  ['after the last line', ['gzip -9\n', ':::', 'a', 'b c'], ['gzip -9 {}']],
   ['by its variable', ['echo $MESOZOO_VALUE', ':::', 'a', 'b c'], ['echo $MESOZOO_VALUE']],
 ])('values go %s', (_, words, expected) => {
   expect(extractArray(words, { atOnce: 2 })).toEqual({
@@ -31,6 +32,13 @@ test('a command without values is unchanged, and two sources of values are rejec
   expect(() => extractArray(['true', ':::', 'a'], { array: { indices: '1-3' } })).toThrow(/one of/);
   expect(() => extractArray(['true', ':::'], {})).toThrow(/one value or more/);
 });
+
+test.each(['cd /tmp;', 'ls | ', 'wc -l # lines', "echo 'a"])(
+  'no value is appended to %j',
+  (line) => {
+    expect(() => extractArray([line, ':::', 'a'], {})).toThrow(/write {} where it belongs/);
+  },
+);
 
 test('ambiguous or oversized arrays are rejected', () => {
   expect(() => extractArray(['echo', ':::', 'a', ':::', '1'], {})).toThrow(/only one :::/);

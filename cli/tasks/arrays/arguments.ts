@@ -5,6 +5,7 @@
 
 import { InvalidArgumentError } from 'commander';
 import { limits } from '#protocol/core/limits.ts';
+import { MARK, scanScript } from '#protocol/core/shell-script.ts';
 import { findPlaceholders } from '#protocol/tasks/arrays/array-values.ts';
 import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
@@ -84,7 +85,20 @@ export function extractArray(
   const usesValue = command.some(
     (word) => findPlaceholders(word).length > 0 || word.includes('MESOZOO_VALUE'),
   );
-  const isShellString = command.length === 1 && /\s/.test(command[0]!);
-  const filled = isShellString ? [`${command[0]} {}`] : [...command, '{}'];
-  return { words: usesValue ? command : filled, array: { values: [...values], ...limit } };
+  return {
+    words: usesValue ? command : appendPlaceholder(command),
+    array: { values: [...values], ...limit },
+  };
+}
+
+function appendPlaceholder(command: readonly string[]): readonly string[] {
+  if (command.length !== 1 || !/\s/.test(command[0]!)) return [...command, '{}'];
+  const line = command[0]!.trimEnd();
+  const { at, commandAt, context, isComment } = scanScript(`${line} ${MARK}`).at(-1)!;
+  // After `;` the value would be run, and in a comment it would be lost.
+  if (context !== 'word' || isComment || line.slice(commandAt, at) === '')
+    throw new InvalidArgumentError(
+      'the value cannot be appended to this command: write {} where it belongs',
+    );
+  return [`${line} {}`];
 }

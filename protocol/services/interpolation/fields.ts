@@ -1,5 +1,5 @@
 /** The fields of a service in which the agent fills in references. */
-import { findScript } from './shell.ts';
+import { findScript } from '../../core/shell-script.ts';
 
 export type FieldPath = readonly (string | number)[];
 export type TextKind = 'script' | 'text';

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { explainUnsafe, findScript, listContexts, renderScript } from './shell.ts';
+import { findScript } from '../../core/shell-script.ts';
+import { explainUnsafe, listContexts, renderScript } from './shell.ts';
 import { formatParts, listPlaceholders, parseText } from './syntax.ts';
 
 const X = '${{ config.x }}';

@@ -3,7 +3,7 @@
  * parallel (`{}`, `{.}`, …).
  */
 
-const PLACEHOLDER = /\{(?:|\.|\/|\/\/|\/\.)\}/g;
+export const PLACEHOLDER = /\{(?:|\.|\/|\/\/|\/\.)\}/g;
 
 const basename = (path: string) => path.slice(path.lastIndexOf('/') + 1);
 const dirname = (path: string) =>
@@ -26,6 +26,11 @@ export function findPlaceholders(text: string): readonly string[] {
   return text.match(PLACEHOLDER) ?? [];
 }
 
+/** Returns the name of the variable through which a shell receives the placeholder's text. */
+export function getVariable(placeholder: string): string {
+  return placeholders[placeholder]!.variable;
+}
+
 /** Substitutes the value into an argument or file name. */
 export function substituteValue(word: string, value: string): string {
   return word.replace(PLACEHOLDER, (placeholder) => placeholders[placeholder]!.extract(value));
@@ -33,15 +38,15 @@ export function substituteValue(word: string, value: string): string {
 
 /**
  * Substitutes the value into a shell command through environment variables, so that the shell never
- * parses it as code.
+ * parses it as code. `quotePlaceholders` has put each placeholder where a variable is expanded.
  */
 export function substituteInShellCommand(
   line: string,
   value: string,
 ): { readonly command: string; readonly env: Readonly<Record<string, string>> } {
   const env: Record<string, string> = {};
-  // Users write '{}' out of habit from find(1). Inside double quotes, the single quotes would be
-  // literal.
+  // An array that release 1.4 or earlier has stored may have '{}'. Inside double quotes, the single
+  // quotes would be literal.
   const bare = line.includes('"') ? line : line.replace(/(?<=[\s<>=])'\{\}'/g, '{}');
   const command = bare.replace(PLACEHOLDER, (placeholder) => {
     const { variable, extract } = placeholders[placeholder]!;

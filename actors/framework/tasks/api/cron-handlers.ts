@@ -6,6 +6,7 @@ import { listJobTasks } from '#protocol/tasks/cron-api.ts';
 import type { ScheduledTask } from '../cron/store.ts';
 import type { SealedRequest } from '../model/submission.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
+import { preparePlaceholders } from '../submit/placeholders.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { validateJobSize, validateSize } from '../submit/size.ts';
 import type { TaskComponents } from './components.ts';
@@ -20,7 +21,10 @@ export function createCronHandlers({
     'cron.add': {
       handle: (request, { caller, respond, refuse }) => {
         const owner = caller.name;
-        const job = listJobTasks(request);
+        const job = listJobTasks(request).map((one) => ({
+          ...one,
+          task: preparePlaceholders(one.task),
+        }));
         for (const { task } of job) admission.admit('schedule', { request: task, owner }, caller);
         const prepared: ScheduledTask[] = [];
         // Finding a task's directory and storing its secrets may each complete later.

@@ -50,6 +50,7 @@ import { translateFilter } from '../search/query.ts';
 import { findTask } from '../store/task-store.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
 import type { Entrance } from '../submit/entrances.ts';
+import { preparePlaceholders } from '../submit/placeholders.ts';
 import { needsMarker, planTask } from '../submit/plan.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { submitTask, validateRepeat } from '../submit/submit.ts';
@@ -147,7 +148,7 @@ export function createTaskHandlers(
     'task.submit': {
       handle: (body, { caller, trace, holdCause, respond, refuse }) => {
         const owner = caller.name;
-        const request = body as TaskRequest;
+        const request = preparePlaceholders(body as TaskRequest);
         const { idempotencyKey: key } = request;
         const isRepeat =
           key !== undefined &&
@@ -341,7 +342,7 @@ export function createTaskHandlers(
     'task.plan': {
       handle: (body, { caller, respond, refuse }) => {
         const owner = caller.name;
-        const written = body as TaskRequest;
+        const written = preparePlaceholders(body as TaskRequest);
         const defaults = admission.admit('plan', { request: written, owner }, caller);
         const submission = { request: applyChanges(written, defaults ?? {}), owner };
         const plan = (found?: DirectoryResult) => {

@@ -59,7 +59,14 @@ function validateCopies(request: TaskRequest, bytes: number): void {
     );
 }
 
-function validateValues({ command, argv = [], output, artifacts = [], array }: TaskRequest): void {
+/** Throws PAYLOAD_TOO_LARGE. */
+export function validateValues({
+  command,
+  argv = [],
+  output,
+  artifacts = [],
+  array,
+}: TaskRequest): void {
   if (array?.values === undefined) return;
   const texts = [command, ...argv, ...artifacts, output?.stdout, output?.stderr];
   const placeholders = findPlaceholders(texts.join(' ')).length;
