@@ -4,7 +4,7 @@
  */
 import { Command } from 'commander';
 import { version } from '#runtime/process/version.ts';
-import type { Platform } from './core/context.ts';
+import { guardOutputs, type Platform } from './core/context.ts';
 import { errorToExitCode, exitCodes, exitCodesHelp, formatError } from './core/exit-codes.ts';
 import { addClusterOptions } from './core/options.ts';
 import type { CommandDeps } from './core/run-command.ts';
@@ -91,9 +91,10 @@ const commandGroups: Readonly<Record<string, CommandTable>> = {
 /** Runs one command line (without `node` and the script path) and resolves with its exit code. */
 export async function runCommandLine(
   args: readonly string[],
-  platform: Platform,
+  unguarded: Platform,
   extraCommands: CommandTable = {},
 ): Promise<number> {
+  const platform = guardOutputs(unguarded);
   let exitCode: number = exitCodes.ok;
   const deps: CommandDeps = {
     platform,

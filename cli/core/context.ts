@@ -8,14 +8,15 @@ import type {
   Connection,
   ConnectTimeouts,
 } from '#runtime/nats/client-connection.ts';
+import { escapeControls } from '../format/sanitize.ts';
 
 const UNREAD_BYTES_MAX = 1024 * 1024;
 
 export interface Output {
   write(text: string | Uint8Array, onFlushed?: () => void): unknown;
   /** Bytes that are buffered and not yet flushed. */
-  readonly writableLength?: number;
-  readonly isTTY?: boolean;
+  readonly writableLength?: number | undefined;
+  readonly isTTY?: boolean | undefined;
 }
 
 /** The command line's access to its process. Tests substitute a fake. */
@@ -98,6 +99,23 @@ export interface Context extends Platform {
   report(text: string): void;
   /** Whether stdout may contain colours. */
   readonly coloured: boolean;
+}
+
+/** Returns the platform with outputs that escape the control characters in text, but not in bytes. */
+export function guardOutputs(platform: Platform): Platform {
+  const guard = (output: Output): Output => ({
+    write: (data, onFlushed) =>
+      output.write(typeof data === 'string' ? escapeControls(data) : data, onFlushed),
+    get writableLength() {
+      return output.writableLength;
+    },
+    get isTTY() {
+      return output.isTTY;
+    },
+  });
+  // Spreading the platform would evaluate its lazy `terminal`.
+  const copy = Object.defineProperties({} as Platform, Object.getOwnPropertyDescriptors(platform));
+  return Object.assign(copy, { stdout: guard(platform.stdout), stderr: guard(platform.stderr) });
 }
 
 export function createContext(platform: Platform, connection: Connection, json: boolean): Context {

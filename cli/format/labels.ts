@@ -1,11 +1,11 @@
 /** How task states and agents appear in the commands' text output. */
 
-import { styleText } from 'node:util';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import { formatStateName } from '#protocol/tasks/text/task-label.ts';
+import { applyStyle } from './sanitize.ts';
 
-const stateColours: Partial<Record<TaskState, Parameters<typeof styleText>[0]>> = {
+const stateColours: Partial<Record<TaskState, Parameters<typeof applyStyle>[0]>> = {
   TASK_RUNNING: 'green',
   TASK_FINISHED: 'dim',
   TASK_FAILED: 'red',
@@ -24,9 +24,7 @@ export function formatState(state: TaskState, coloured = false): string {
 /** Gives the text the colour of the state. */
 export function paintState(text: string, state: TaskState, coloured: boolean): string {
   const colour = stateColours[state];
-  return coloured && colour !== undefined
-    ? styleText(colour, text, { validateStream: false })
-    : text;
+  return coloured && colour !== undefined ? applyStyle(colour, text) : text;
 }
 
 /** Returns a formatter for a list of agents: it gives an agent's name, or its full id if several share that name. */

@@ -1,9 +1,11 @@
+import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { formatEvent } from '../commands/cluster/events.ts';
 import { formatTaskExplanation } from '../commands/tasks/explain.ts';
 import { createJobPrinter } from '../tasks/jobs/run.ts';
+import { FakeCluster } from '../testing/fake-cluster.ts';
 import { fitCell } from '../top/text.ts';
-import { sanitize } from './sanitize.ts';
+import { applyStyle, escapeControls, keepControls, sanitize } from './sanitize.ts';
 import { formatPairs, formatTable } from './table.ts';
 
 const esc = '\u001b';
@@ -41,7 +43,7 @@ test('tables and lines remove untrusted escape sequences, but keep their own col
   const same = (text: string) => text;
   const printer = createJobPrinter(
     { name: 'j', tasks: [{ name: 'n' }] } as never,
-    (line) => lines.push(line),
+    (line) => lines.push(escapeControls(line)),
     {
       state: same,
       dim: same,
@@ -51,4 +53,30 @@ test('tables and lines remove untrusted escape sequences, but keep their own col
   // A task's own output is passed through unchanged.
   printer.lines({ name: 'n', taskId: 't' } as never, 'stdout', [`${esc}[1mbold`]);
   expect(lines).toEqual([`n  TASK_FAILED ${shown}`, `n  │ ${esc}[1mbold`]);
+});
+
+const hostileText = fc.string({
+  unit: fc.constantFrom(...`${esc}[31m<>"\\é🦕\n\t\r\0\u0007\u007f\u009b\u202e`),
+});
+
+test('only marked control characters are written, and JSON keeps its value', () => {
+  fc.assert(
+    fc.property(hostileText, (text) => {
+      const shown = escapeControls(text);
+      expect(shown).not.toMatch(/[^\P{Cc}\t\n]|\u202e/u);
+      expect(escapeControls(applyStyle('red', text))).toBe(`${esc}[31m${shown}${esc}[39m`);
+      expect(escapeControls(keepControls(text))).toBe(text);
+      expect(JSON.parse(escapeControls(JSON.stringify(text)))).toBe(text);
+    }),
+  );
+});
+
+test.each([
+  [['ps', `--x${esc}[31m`]],
+  [['ps', '--state', `x${esc}[31m`]],
+  [['slurm', 'squeue', `--x${esc}[31m`]],
+])('the message about %j has no control character', async (words) => {
+  const { stderr } = await new FakeCluster().run(...words);
+  expect(stderr).toContain('x\\u001b[31m');
+  expect(stderr).not.toContain(esc);
 });

@@ -3,12 +3,11 @@
  * elected.recovering`.
  */
 
-import { styleText } from 'node:util';
 import type { InspectedEvent, InspectionEvent } from '#protocol/cluster/inspection-api.ts';
 import { statePath } from '#protocol/cluster/state-path.ts';
 import { formatDuration } from '#protocol/core/format.ts';
 import { PROCESS_SILENT } from '#runtime/inspection/listener.ts';
-import { sanitize } from '../format/sanitize.ts';
+import { applyStyle, sanitize } from '../format/sanitize.ts';
 import { formatLocalClock } from '../format/times.ts';
 
 const PAYLOAD_MAX = 200;
@@ -61,7 +60,7 @@ export class InspectionFormatter {
   }
 
   private state(name: string): string {
-    return this.coloured ? styleText('bold', name, { validateStream: false }) : name;
+    return this.coloured ? applyStyle('bold', name) : name;
   }
 }
 

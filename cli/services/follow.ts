@@ -1,4 +1,5 @@
 /** Waits for the outcome of a change to a service. Progress goes to stderr, and the result to stdout. */
+
 import { MesozooError } from '#protocol/core/errors.ts';
 import type {
   DeploymentView,
@@ -8,6 +9,7 @@ import type {
 import type { Context } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { printResult } from '../core/print-result.ts';
+import { keepControls } from '../format/sanitize.ts';
 import type { Stream } from '../tasks/stream.ts';
 import type { NoteSummary } from './file/notes.ts';
 import {
@@ -161,7 +163,7 @@ async function reportFailure(
     await readLines(context, failure.taskId, { tail: FAILURE_LINES }, (stream, line) => {
       output ??= { stdout: '', stderr: '' };
       output[stream] += `${line}\n`;
-      lines.push(`  ${streamMarks[stream]} ${line}`);
+      lines.push(`  ${streamMarks[stream]} ${keepControls(line)}`);
     });
   if (state === 'rolledBack')
     lines.push(

@@ -1,6 +1,5 @@
 /** How services, deployments and plans appear in text output. */
 
-import { styleText } from 'node:util';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { formatDuration } from '#protocol/core/format.ts';
@@ -19,7 +18,7 @@ import type {
   ServiceSummary,
 } from '#protocol/services/service-views.ts';
 import { replaceIds } from '#protocol/tasks/text/abbreviate.ts';
-import { sanitize } from '../format/sanitize.ts';
+import { applyStyle, sanitize } from '../format/sanitize.ts';
 import { type Column, formatPairs, formatPercent, formatTable } from '../format/table.ts';
 import { formatLocalTime } from '../format/times.ts';
 import { formatVolumesTable } from '../format/volumes.ts';
@@ -27,7 +26,7 @@ import { formatLastEnds } from './health.ts';
 
 type State = ServiceState | DeploymentState | InstanceState;
 
-const stateColours: Partial<Record<State, Parameters<typeof styleText>[0]>> = {
+const stateColours: Partial<Record<State, Parameters<typeof applyStyle>[0]>> = {
   healthy: 'green',
   available: 'green',
   succeeded: 'green',
@@ -51,7 +50,7 @@ export function formatState(state: State): string {
 
 export function paintState(text: string, state: State, coloured: boolean): string {
   const colour = stateColours[state];
-  return coloured && colour ? styleText(colour, text, { validateStream: false }) : text;
+  return coloured && colour ? applyStyle(colour, text) : text;
 }
 
 /** Makes a master's message safe to print, with agent names instead of ids. */

@@ -1,4 +1,5 @@
 /** Reads and follows the output of a service's instances, line by line. */
+
 import { setMaxListeners } from 'node:events';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
@@ -6,6 +7,7 @@ import { formatEnd } from '#protocol/services/service-alerts.ts';
 import type { InstanceEnd, InstanceView, ServiceStatus } from '#protocol/services/service-views.ts';
 import { type Context, waitForReader } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
+import { keepControls } from '../format/sanitize.ts';
 import { followTask, type Stream } from '../tasks/stream.ts';
 import { formatMessage } from './format.ts';
 import { pollStatus, runUntilInterrupt, send } from './requests.ts';
@@ -46,7 +48,10 @@ export async function printLogs(
   const print = ({ index, version, taskId }: InstanceView | InstanceEnd, how: ReadOptions) =>
     readLines(context, taskId!, how, (stream, line) => {
       if (context.json) context.printJson({ index, version, taskId, stream, line }, 'line');
-      else context.print(`${name}[${index}] v${version} ${streamMarks[stream]} ${line}\n`);
+      else
+        context.print(
+          `${name}[${index}] v${version} ${streamMarks[stream]} ${keepControls(line)}\n`,
+        );
     });
 
   const first = await send(context, 'service.status', { name });

@@ -2,6 +2,7 @@
  * Slurm's table formats: `%.18i %j` or `JobID:10,Name` for squeue and sinfo, and `JobID%20,State`
  * for sacct.
  */
+import { keepControls, sanitize } from '../format/sanitize.ts';
 import { failUsage } from './command.ts';
 import type { Options } from './getopt.ts';
 
@@ -119,7 +120,7 @@ export function formatRows<Row>(
   const lines = new Array<string>(rows.length + 1).fill('');
   let literal = '';
   for (const part of format) {
-    if (typeof part === 'string') literal += part;
+    if (typeof part === 'string') literal += keepControls(part);
     else {
       appendColumn(lines, literal, part, rows);
       literal = '';
@@ -145,7 +146,7 @@ function appendColumn<Row>(
   for (let at = 0; at < cells.length; at++) {
     const cell = cells[at]!;
     if (at === 0 || cell !== cells[at - 1])
-      text = prefix + (width === 0 ? cell : fitCell(cell, width, column.alignsRight));
+      text = prefix + sanitize(width === 0 ? cell : fitCell(cell, width, column.alignsRight));
     lines[at] += text;
   }
 }
@@ -179,7 +180,7 @@ export function createAccountingTable<Row>(
     const signed = Number(width) || defaultWidth;
     return { name, value, width: Math.abs(signed), alignsRight: signed > 0 };
   });
-  const delimiter = options.get('delimiter') ?? '|';
+  const delimiter = keepControls(options.get('delimiter') ?? '|');
   const parsable = options.last('parsable', 'parsable2')?.name;
   const line = (getCell: (column: (typeof columns)[number]) => string) =>
     parsable === undefined
@@ -192,7 +193,7 @@ export function createAccountingTable<Row>(
     : [line(({ name, width }) => name.slice(0, width)), line(({ width }) => '-'.repeat(width))];
   return (rows) => [
     ...(options.has('noheader') ? [] : head.splice(0)),
-    ...rows.map((row) => line(({ value }) => String(value(row) ?? ''))),
+    ...rows.map((row) => line(({ value }) => sanitize(String(value(row) ?? '')))),
   ];
 }
 

@@ -207,8 +207,7 @@ export class Job<Task extends JobTask = TaskView> {
     name: Name,
   ): string | undefined;
   label(this: Job, name: LabelName): string | undefined {
-    // Replace control characters, because labels are untrusted and end up on a terminal.
-    return this.task.request.labels?.[`slurm.${name}`]?.replace(/\p{Cc}/gu, ' ');
+    return this.task.request.labels?.[`slurm.${name}`];
   }
 
   get name(): string {
@@ -217,7 +216,7 @@ export class Job<Task extends JobTask = TaskView> {
 
   getCommand(this: Job): string {
     const { command, argv } = this.task.request;
-    return this.label('command') ?? (command ?? argv?.[0] ?? '').replace(/\p{Cc}/gu, ' ');
+    return this.label('command') ?? command ?? argv?.[0] ?? '';
   }
 
   /**

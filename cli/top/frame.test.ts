@@ -1,5 +1,6 @@
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, test } from 'vitest';
+import { escapeControls } from '../format/sanitize.ts';
 import { renderFrame } from './frame.ts';
 import { agents, frameworks, metrics, model, sample, state, tasks } from './testing/samples.ts';
 import { defaultView, type View } from './view.ts';
@@ -57,7 +58,9 @@ describe('a frame exactly fills its screen', () => {
         const lines = renderFrame(each, size, coloured);
         expect(lines).toHaveLength(size.rows);
         for (const line of lines)
-          expect(stripVTControlCharacters(line).length).toBeLessThanOrEqual(size.columns);
+          expect(stripVTControlCharacters(escapeControls(line)).length).toBeLessThanOrEqual(
+            size.columns,
+          );
         if (!coloured) expect(text(lines)).not.toContain('\u001b');
       }
   });

@@ -1,16 +1,18 @@
 /**
  * Draws frames on the terminal's alternate screen. Writes only changed lines, in a single write.
  */
-import type { Output, Terminal } from '../core/context.ts';
 
-const enter = '\u001b[?1049h\u001b[?25l\u001b[2J';
-const leave = '\u001b[?25h\u001b[?1049l';
+import type { Output, Terminal } from '../core/context.ts';
+import { keepControls } from '../format/sanitize.ts';
+
+const enter = keepControls('\u001b[?1049h\u001b[?25l\u001b[2J');
+const leave = keepControls('\u001b[?25h\u001b[?1049l');
 /**
  * Synchronized output: supporting terminals show the enclosed update atomically, and others ignore
  * it.
  */
-const beginUpdate = '\u001b[?2026h';
-const endUpdate = '\u001b[?2026l';
+const beginUpdate = keepControls('\u001b[?2026h');
+const endUpdate = keepControls('\u001b[?2026l');
 
 export class Screen {
   private readonly output: Output;
@@ -34,7 +36,7 @@ export class Screen {
         lines[row] === this.drawnLines[row]
           ? ''
           : // Clear first: after a full-width line the cursor is on its last character, which clearing would erase.
-            `\u001b[${row + 1};1H\u001b[2K${lines[row] ?? ''}`,
+            keepControls(`\u001b[${row + 1};1H\u001b[2K`) + (lines[row] ?? ''),
     ).join('');
     if (changed !== '') this.output.write(`${beginUpdate}${changed}${endUpdate}`);
     this.drawnLines = lines;
@@ -42,7 +44,7 @@ export class Screen {
 
   /** Call after a resize, when the terminal may have moved or cut the content. */
   clear(): void {
-    if (this.open) this.output.write('\u001b[2J');
+    if (this.open) this.output.write(keepControls('\u001b[2J'));
     this.drawnLines = [];
   }
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { escapeControls } from '../format/sanitize.ts';
 import { createPainter, cutLine, divideRows, fitCell, justify, renderBar } from './text.ts';
 
 const plain = createPainter(false);
@@ -29,7 +30,7 @@ test('a line is cut by visible width, and its colours are reset', () => {
   expect(cutLine('abcdef', 3)).toBe('abc');
   expect(cutLine('abc', 3)).toBe('abc');
   expect(cutLine(red, 6)).toBe(red);
-  expect(cutLine(red, 3)).toBe('\u001b[31mabc\u001b[0m');
+  expect(escapeControls(cutLine(red, 3))).toBe('\u001b[31mabc\u001b[0m');
 });
 
 test('the right part is dropped if it does not fit', () => {

@@ -3,29 +3,27 @@
  * sections.
  */
 
-import { styleText } from 'node:util';
-import { sanitize } from '../format/sanitize.ts';
+import { applyStyle, keepControls, sanitize } from '../format/sanitize.ts';
 import { measureWidth, sliceToWidth, truncate } from '../format/text-width.ts';
 
-export type Colour = Parameters<typeof styleText>[0];
+export type Colour = Parameters<typeof applyStyle>[0];
 export type Paint = (colour: Colour, text: string) => string;
 
 export function createPainter(coloured: boolean): Paint {
-  return (colour, text) =>
-    coloured && text !== '' ? styleText(colour, text, { validateStream: false }) : text;
+  return (colour, text) => (coloured && text !== '' ? applyStyle(colour, text) : text);
 }
 
 /** Cuts a line to `width` visible columns, and resets any colour that is still open. */
 export function cutLine(line: string, width: number): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: colours are escape sequences
-  const pieces = line.split(/(\u001b\[[0-9;]*m)/);
+  const pieces = line.split(/(\u001b[^[]*\[[0-9;]*m)/);
   let remaining = width;
   let kept = '';
   for (const piece of pieces) {
     const pieceWidth = piece.startsWith('\u001b') ? 0 : measureWidth(piece);
     if (pieceWidth > remaining) {
       kept += sliceToWidth(piece, remaining);
-      return kept.includes('\u001b') ? `${kept}\u001b[0m` : kept;
+      return kept.includes('\u001b') ? kept + keepControls('\u001b[0m') : kept;
     }
     remaining -= pieceWidth;
     kept += piece;

@@ -11,6 +11,7 @@ import { type Connection, connectCluster } from '#runtime/nats/client-connection
 import type { NatsAddress } from '#runtime/nats/login/address.ts';
 import { formatPath } from '#supervisor/core/paths.ts';
 import { formatState } from '../format/labels.ts';
+import { keepControls } from '../format/sanitize.ts';
 import { readJob } from '../tasks/jobs/job.ts';
 import { type SubmittedTask, submitJob } from '../tasks/jobs/submit.ts';
 import { followTask } from '../tasks/stream.ts';
@@ -69,7 +70,7 @@ async function followAndPrint(
       changed: (view) =>
         print(`${formatState(view.state, terminal.coloured)} ${formatFailure(view)}`.trimEnd()),
       lines: (_, lines) => {
-        for (const line of lines) print(terminal.dim(`| ${line}`));
+        for (const line of lines) print(terminal.dim(`| ${keepControls(line)}`));
       },
     },
   );

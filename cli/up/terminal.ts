@@ -3,8 +3,8 @@
  * NO_COLOR. An error sets the exit code, so a command must never set that to 0.
  */
 
-import { styleText } from 'node:util';
 import type { Reporter } from '#supervisor/core/reporter.ts';
+import { applyStyle, escapeControls } from '../format/sanitize.ts';
 
 export interface Terminal extends Reporter {
   readonly coloured: boolean;
@@ -20,15 +20,16 @@ export function createTerminal(
   write: (text: string, terminalText?: string) => void,
   coloured: boolean,
 ): Terminal {
-  const style = (format: Parameters<typeof styleText>[0], text: string) =>
-    coloured ? styleText(format, text, { validateStream: false }) : text;
-  const line = (text = '') => write(`${text}\n`);
+  const style = (format: Parameters<typeof applyStyle>[0], text: string) =>
+    coloured ? applyStyle(format, text) : text;
+  const line = (text = '') => write(escapeControls(`${text}\n`));
   const marked = (mark: string, text: string) =>
     line(`  ${mark} ${text.replaceAll('\n', '\n    ')}`);
   return {
     coloured,
     line,
-    secretLine: (text, terminalText) => write(`${text}\n`, `${terminalText}\n`),
+    secretLine: (text, terminalText) =>
+      write(escapeControls(`${text}\n`), escapeControls(`${terminalText}\n`)),
     success: (subject, detail = '') =>
       line(
         `  ${style('green', '✓')} ${style('bold', subject.padEnd(SUBJECT_WIDTH))} ${detail}`.trimEnd(),

@@ -18,11 +18,12 @@ import { findAgent } from '../../core/agent-lookup.ts';
 import { type Context, waitForInterrupt } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
+import { keepControls } from '../../format/sanitize.ts';
 import { formatNumber, formatTable } from '../../format/table.ts';
 import { findLiveTask, listTasks } from '../../tasks/lookup.ts';
 
 const WATCH_MS = 2000;
-const CLEAR_SCREEN = '\u001b[H\u001b[J';
+const CLEAR_SCREEN = keepControls('\u001b[H\u001b[J');
 
 interface StatsOptions {
   readonly agent?: string;

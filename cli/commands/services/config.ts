@@ -1,4 +1,5 @@
 /** `mesozoo config …`: manages the versioned configuration keys that services map. */
+
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -8,6 +9,7 @@ import { parseCount } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
+import { keepControls } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 import { formatLocalTime } from '../../format/times.ts';
 import type { FollowOptions } from '../../services/follow.ts';
@@ -83,8 +85,8 @@ function addQueries(config: Command, deps: CommandDeps): void {
   setAction(deps, get, async (context, key: string, { version }: { version?: number }) => {
     const reply = await send(context, 'config.get', { key, version });
     // A file or pipe receives the exact value.
-    const end = context.stdout.isTTY && !reply.value.endsWith('\n') ? '\n' : '';
-    return printResult(context, reply, reply.value + end);
+    if (!context.stdout.isTTY) return printResult(context, reply, keepControls(reply.value));
+    return printResult(context, reply, reply.value.replace(/\n?$/, '\n'));
   });
 
   const list = addSubcommand(config, 'ls', 'list keys', ['', 'web/']);

@@ -10,6 +10,7 @@ import type { Context, Platform } from '../../core/context.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, runWithCluster, setAction } from '../../core/run-command.ts';
+import { keepControls } from '../../format/sanitize.ts';
 import { applyFile, planFile } from '../../services/application.ts';
 import type { ComposeOptions } from '../../services/compose/compose-file.ts';
 import { checkComposeHost } from '../../services/compose-host.ts';
@@ -86,7 +87,7 @@ function addFileCommands(service: Command, deps: CommandDeps): void {
       .action(async (path: string, options: FileOptions) => {
         const { openFile } = await importOpenFile();
         const { file, compose } = await openFile(path, deps.platform, options);
-        if (options.print) return void deps.platform.stdout.write(file.text);
+        if (options.print) return void deps.platform.stdout.write(keepControls(file.text));
         const services = file.readServices(deps.platform.env);
         for (const warning of file.warnings)
           deps.platform.stderr.write(`mesozoo: warning: ${warning}\n`);

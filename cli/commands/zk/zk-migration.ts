@@ -1,10 +1,12 @@
 /** `mesozoo zk import`, `export` and `diff`. Each loads its code only when it runs. */
+
 import { basename } from 'node:path';
 import type { Command } from 'commander';
 import type { Summary } from '#supervisor/migration/zookeeper-state.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { DATA_OPTION } from '../../core/options.ts';
 import type { CommandDeps } from '../../core/run-command.ts';
+import { keepControls } from '../../format/sanitize.ts';
 
 const BAR_WIDTH = 30;
 const append = (value: string, earlier: string[] = []) => [...earlier, value];
@@ -14,7 +16,7 @@ export function addMigration(zk: Command, deps: CommandDeps): void {
   const { stdout, stderr } = deps.platform;
   let status = '';
   const showStatus = (text: string) => {
-    if (stderr.isTTY && text !== status) stderr.write(`\r\x1b[K${text}`);
+    if (stderr.isTTY && text !== status) stderr.write(keepControls('\r\x1b[K') + text);
     status = text;
   };
   const onProgress = (path: string, fraction: number) =>

@@ -2,6 +2,7 @@
  * salloc(1): runs a local command while a job holds resources for it. The job's own process only
  * waits for that command's exit code; srun enters the job as with `--jobid`.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
@@ -11,6 +12,7 @@ import type { ExecResult } from '#protocol/tasks/exec-api.ts';
 import { STEP_VARIABLE } from '#protocol/tasks/spec/signals.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
+import { keepControls } from '../../format/sanitize.ts';
 import { followTask } from '../../tasks/stream.ts';
 import {
   commandsDirectory,
@@ -84,7 +86,8 @@ export const salloc: SlurmCommand = {
     const say = (text: string) => options.has('quiet') || call.report(text);
     await waitForStart(call, task, options);
     say(`Granted job allocation ${task.number}`);
-    if (options.last('bell', 'no-bell')?.name === 'bell') call.platform.stderr.write('\x07');
+    if (options.last('bell', 'no-bell')?.name === 'bell')
+      call.platform.stderr.write(keepControls('\x07'));
     if (options.has('no-shell')) return 0;
     let end = { exitCode: 1, isSignalled: false, isRevoked: false };
     try {

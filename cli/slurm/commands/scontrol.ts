@@ -2,6 +2,7 @@
 
 import { limits } from '#protocol/core/limits.ts';
 import { waitForFlush } from '../../core/context.ts';
+import { sanitize } from '../../format/sanitize.ts';
 import { matchesNodeName } from '../allocation.ts';
 import {
   failUsage,
@@ -178,7 +179,7 @@ async function printAllJobs(call: SlurmContext, options: Options): Promise<boole
 function formatDescription(description: Description, options: Options): string {
   const parts = description.map((line) =>
     Object.entries(line)
-      .map(([key, value]) => `${key}=${value ?? '(null)'}`)
+      .map(([key, value]) => sanitize(`${key}=${value ?? '(null)'}`))
       .join(' '),
   );
   return options.has('oneliner') ? parts.join(' ') : `${parts.join('\n   ')}\n`;

@@ -8,7 +8,7 @@ import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import { formatExit } from '#protocol/tasks/text/format-result.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
-import { sanitize } from '../../format/sanitize.ts';
+import { keepControls, sanitize } from '../../format/sanitize.ts';
 import { createRunKey, killUnlessEnded, submitTask } from '../requests.ts';
 import {
   followTask,
@@ -194,7 +194,7 @@ export function createJobPrinter(
     },
     lines: (task, stream, lines) => {
       const prefix = `${task.name.padEnd(width)}  ${style.dim(stream === 'stdout' ? '│' : '┆')} `;
-      line(prefix + lines.join(`\n${prefix}`));
+      line(prefix + lines.map(keepControls).join(`\n${prefix}`));
     },
   };
 }
