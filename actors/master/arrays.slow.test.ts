@@ -89,6 +89,16 @@ describe('an array', () => {
     });
   });
 
+  test('passes a value to the script of a shell as an argument', () => {
+    const { cluster, submit } = started({ ends: false });
+    const id = submit({ values: ['a; b'] }, { command: undefined, argv: ['sh', '-c', 'wc {}'] });
+    cluster.run(100);
+    expect(cluster.get(`${id}_1`).request.argv).toEqual([
+      ...['sh', '-c', expect.not.stringContaining('a; b')],
+      ...['sh', 'a; b'],
+    ]);
+  });
+
   test('needs the znodes of only one task until its elements run', () => {
     const { cluster, submit, elements } = started({ cpus: 0 });
     const id = submit({ indices: '1-100000' });

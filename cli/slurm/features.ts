@@ -16,7 +16,7 @@ const CLAUSES_MAX = 16;
 
 /** As in Slurm, `&` and `|` apply from left to right. A count (`a*2`) is met by all nodes. */
 export const featureExpression: Reader<Features> = {
-  expected: 'agent attributes, such as ssd, ssd&gpu=a100, a100|h100 or (a|b)&c',
+  expected: 'agent attributes, such as ssd, ssd&gpu=a100, a100|h100, (a|b)&c or one [a|b]',
   read(text) {
     const tokens = [...(text.replace(/\*\d+/g, '').match(/[&,|()[\]]|[^&,|()[\]\s]+/g) ?? [])];
     const readTerm = (): Clauses | undefined => {
@@ -37,7 +37,11 @@ export const featureExpression: Reader<Features> = {
       return left;
     };
     const clauses = tokens.length === 0 ? [] : readUntil();
-    return clauses && { clauses, matching: /\[([^\]&,()*]+)\]/.exec(text)?.[1]?.split('|') ?? [] };
+    const matching = /\[([^\]&,()*]+)\]/.exec(text)?.[1]?.split('|') ?? [];
+    // Of other alternatives in brackets, we could not make all nodes choose the same.
+    const alternatives = text.match(/\[[^[\]|]*\|/g) ?? [];
+    if (alternatives.length > Number(matching.length > 1)) return undefined;
+    return clauses && { clauses, matching };
   },
 };
 

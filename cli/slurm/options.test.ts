@@ -105,6 +105,10 @@ test.each([
   ).toBe(clauses);
 });
 
+test.each(['[(a&b)|c]', '[a|b]&[c|d]'])('-C %s is refused: its nodes might differ', (text) => {
+  expect(featureExpression.read(text)).toBeUndefined();
+});
+
 describe('on nodes with features', () => {
   const features: AgentEntry['attributes'][] = [{ a: '', gpu: 'a100' }, { b: '' }, { b: '' }];
   const agents = features.map(

@@ -28,7 +28,7 @@ export interface Site extends Readonly<Position> {
 
 interface Scope {
   readonly context: ShellContext;
-  /** The character, or for a here-document the line, that ends the scope. */
+  /** The character, keyword or line of a here-document that ends the scope. */
   readonly end?: string | undefined;
   /** Quotes share it with the scope around them. */
   readonly position: Position;
@@ -38,6 +38,8 @@ interface Scope {
 export const MARK = '\0';
 const HERE_DOCUMENT = /^<<-?[ \t]*(['"\\]?)([\w.-]+)['"]?/;
 const HERE_DOCUMENT_OPERATOR_MAX = 100;
+const BEFORE_COMMAND = /^\s*(([!{]|if|then|elif|else|while|until|do)\s+)*$/;
+const INDENTATION_MAX = 100;
 const OPTION_WITH_VALUE = /^([-+]\w*o\w*|--rcfile|--init-file)$/i;
 
 /** Returns the position of the script in `[sh, -c, SCRIPT, …]`, or undefined for another program. */
@@ -102,6 +104,10 @@ export function scanScript(script: string): Site[] {
     else if (context === 'arithmetic') continue;
     else if (character === '"') scopes.push({ context: 'doubleQuotes', end: '"', position });
     else if (character === "'") scopes.push({ context: 'singleQuotes', end: "'", position });
+    // The `)` of a pattern must not end a command substitution around the `case`.
+    else if (isKeyword(script, at, position, 'case'))
+      scopes.push({ context, end: 'esac', position });
+    else if (end === 'esac' && isKeyword(script, at, position, 'esac')) scopes.pop();
     else if (character === '#') isComment = at === position.wordAt;
     else if (character === ' ' || character === '\t') position.wordAt = at + 1;
     // `)` ends a pattern of `case`, and `>&` is a redirection.
@@ -116,4 +122,10 @@ export function scanScript(script: string): Site[] {
     }
   }
   return sites;
+}
+
+function isKeyword(script: string, at: number, position: Position, keyword: string): boolean {
+  if (at !== position.wordAt || !script.startsWith(keyword, at)) return false;
+  const before = script.slice(Math.max(position.commandAt, at - INDENTATION_MAX), at);
+  return /^[\s;&|)`]?$/.test(script.charAt(at + keyword.length)) && BEFORE_COMMAND.test(before);
 }

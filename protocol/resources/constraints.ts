@@ -105,7 +105,7 @@ const constraintList = z
   });
 
 /** A union of the two forms would lose the precise errors of an object's fields. */
-export const constraints = z.preprocess(expandRules, constraintList).default([]);
+export const constraints = z.preprocess(expandRules, constraintList).prefault([]);
 
 /** Replaces each rule, such as `rack=r1`, by its constraints. */
 function expandRules(all: z.input<typeof constraintList>, context: z.RefinementCtx): unknown {

@@ -122,6 +122,8 @@ function describe(schema: JsonSchema): string {
   if (schema.enum !== undefined)
     return schema.enum.map((value) => `\`${String(value)}\``).join(', ');
   if (schema.const !== undefined) return `\`${String(schema.const)}\``;
+  if (Array.isArray(schema.type) && schema.properties !== undefined)
+    return schema.type.map((type) => describe({ ...schema, type })).join(' or ');
   if (schema.type === 'array')
     return `array of ${schema.items === undefined ? 'values' : describe(schema.items as JsonSchema)}${formatLimit(schema.maxItems, 'at most')}`;
   if (schema.type === 'object') {

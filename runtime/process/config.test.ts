@@ -9,6 +9,16 @@ const secrets = {
 };
 
 describe('process options', () => {
+  it('take sizes and durations with units', () => {
+    const args = '--data /d --mem 4Gi --output-days 36h --fetch-seconds 5min --fetch-mib 7';
+    expect(readConfig('agent', args.split(' '), secrets)).toMatchObject({
+      mem: 4096,
+      outputDays: 1.5,
+      fetchSeconds: 300,
+      fetchMib: 7,
+    });
+  });
+
   it('come from the arguments, then the environment, then defaults', () => {
     const config = readConfig('coord', ['--member', '2', '--data', '/d'], {
       ...secrets,

@@ -82,6 +82,10 @@ function formatType(module: PythonModule, schema: Schema, field: string, name: s
   if (choices) return formatLiteral(choices);
   if (schema.anyOf)
     return formatUnion(schema.anyOf.map((one) => formatType(module, one, field, name)));
+  if (Array.isArray(schema.type))
+    return formatUnion(
+      schema.type.map((type) => formatType(module, { ...schema, type }, field, name)),
+    );
   switch (schema.type) {
     case 'string':
       return /^(taskId|dependsOn|array)$/.test(field) ? 'str | int' : 'Text';

@@ -1,6 +1,7 @@
 /** Files and expressions that users and operators write. */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { InvalidArgumentError } from 'commander';
 import { parse as parseYaml } from 'yaml';
 import { mapPrincipal, parseNameRules } from '#actors/coord/api/zookeeper/config/kerberos-name.ts';
 import type { KerberosSettings } from '#actors/coord/api/zookeeper/config/settings.ts';
@@ -10,6 +11,7 @@ import { Calendar } from '#actors/framework/tasks/cron/calendar.ts';
 import { parseQuery } from '#actors/framework/tasks/search/query.ts';
 import { parseConfig } from '#cli/core/config/config-schema.ts';
 import type { Platform } from '#cli/core/context.ts';
+import { createTimeParser } from '#cli/format/times.ts';
 import { ServiceFile } from '#cli/services/file/service-file.ts';
 import type { SlurmContext } from '#cli/slurm/command.ts';
 import { sbatch } from '#cli/slurm/commands/sbatch.ts';
@@ -18,6 +20,10 @@ import { formatReport, parseReport } from '#cli/slurm/records/report.ts';
 import { MultiProgram } from '#cli/slurm/steps/multi-prog.ts';
 import { parseJob } from '#cli/tasks/jobs/job.ts';
 import { formatJoinToken, parseJoinToken } from '#protocol/cluster/join-token.ts';
+import { quotePlaceholders } from '#protocol/tasks/arrays/quoting.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import { parseRules } from '#protocol/tasks/text/constraint-rules.ts';
+import { parseMebibytes, parseSeconds } from '#protocol/tasks/text/parse-values.ts';
 import { readCredentials } from '#runtime/auth/credentials.ts';
 import { buildTlsServerOptions } from '#runtime/net/tls/server-options.ts';
 import { formatSubjectName } from '#runtime/net/tls/subject-name.ts';
@@ -169,6 +175,25 @@ fuzz({
   'cron expression': {
     samples: ['30 2,14 */2 1-6 mon-fri', '5 0-59/7 * 29 feb *', '0 0 L * 5#2', '@daily'],
     parse: (bytes) => new Calendar(String(bytes), 'Europe/Berlin').after(1_800_000_000_000),
+    errors: ['BAD_REQUEST'],
+  },
+  'size, duration and rule': {
+    samples: ['1.5GiB', '1h 30min', '2-12:00:00', 'rack != r1, r2 host~web.* !ssd zone:2'],
+    parse: (bytes) =>
+      [parseMebibytes, parseSeconds, parseRules].map((parse) => parse(String(bytes))),
+  },
+  time: {
+    samples: ['2027-01-31 08:00:00.5+01:00', '9999-12-31T23:59', 'tomorrow 8pm', 'now+1h30m'],
+    parse: (bytes) => new Date(createTimeParser('future')(String(bytes))).toISOString(),
+    errors: [InvalidArgumentError],
+  },
+  "an array's command": {
+    samples: ['cp \'{.}.x\' "$(dirname {})" # {}\ncat <<E\n{/} $((1))\nE\necho `ls {//}`'],
+    parse: (bytes) => {
+      const script = String(bytes).replaceAll('\0', '');
+      const request = { argv: ['sh', '-c', script], array: { values: ['a b'] } };
+      return quotePlaceholders(request as TaskRequest);
+    },
     errors: ['BAD_REQUEST'],
   },
   'task search': {

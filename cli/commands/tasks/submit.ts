@@ -94,8 +94,8 @@ The task starts in the current directory, with your environment, on an agent tha
 The first Ctrl-C sends SIGINT to the task, the second kills it, and the third detaches. If the terminal closes, the task
 keeps running; reconnect with mesozoo attach TASK. Piped input becomes the task's stdin, except with --detach.
 
---where matches an agent's attributes or host: rack=r1, rack=r1,r2, rack!=r1, host~web.*, ssd (the attribute exists),
-rack:unique (one task of this name per rack), rack:2 (at most two).
+--where matches an agent's attributes or host: rack=r1, rack=r1,r2, rack!=r1,r2, host~web.*, ssd (the attribute exists),
+!ssd, rack:unique (one task of this name per rack), rack:2 (at most two).
 
 Examples:
   mesozoo submit -- echo hi

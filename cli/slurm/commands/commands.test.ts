@@ -62,3 +62,26 @@ test("sshare's EffectvUsage is the user's part of the account's RawUsage", async
   const { stdout } = await cluster.run('slurm', 'sshare', '-anPAlab', '-oUser,RawU,Effectv');
   expect(stdout).toBe('|40|0.400000\nada|10|0.250000\nbob|30|0.750000\n');
 });
+
+test.each([
+  'squeue -o %Z',
+  'squeue -o %all',
+  'squeue -O StdOut:99',
+  'squeue --json',
+  'squeue --yaml',
+  'scontrol show job',
+  'sacct -P -o WorkDir',
+])('%s prints no control character of a job', async (line) => {
+  const cwd = '/d\u001b[31mRED\u009b\nline';
+  const { request } = taskView({ taskId: 'a' });
+  const task = taskView({
+    taskId: 'a',
+    request: { ...request, cwd, output: { stdout: 'o' } as never },
+  });
+  const cluster = new FakeCluster();
+  cluster.replies['cluster.agents'] = () => ({ agents: [], more: false });
+  cluster.replies['task.list'] = () => ({ tasks: [task], more: false });
+  const { stdout, stderr } = await cluster.run('slurm', ...line.split(' '));
+  expect(stdout, stderr).toContain('[31mRED');
+  expect(stdout).not.toMatch(/[^\P{Cc}\n]|\nline/u);
+});

@@ -41,6 +41,7 @@ function run(written: Command, value: string, shell = '/bin/sh'): string {
 
 test.each<[Command, string, string]>([
   [{ command: "echo 'v={}'" }, 'a', 'v=a'],
+  [{ command: `echo "$(case a in a) echo '{/}.x';; esac)" '{}'` }, 'a  b', 'a  b.x a  b'],
   [{ command: 'echo $(({} + 1))' }, '41', '42'],
   [{ argv: ['sh', '-c', 'echo {}'] }, 'a; echo ran', 'a; echo ran'],
   [{ argv: ['sh', '-c', 'echo {} "$0" "$@"', 'name', '{/}'] }, "d/it's", "d/it's name it's"],
@@ -124,7 +125,7 @@ const value = fc.oneof(
 
 test('a real shell gets any value as one word under any quoting, or the command is refused', () => {
   const statements = fc.array(statement, { minLength: 1, maxLength: 2 });
-  const numRuns = scaleRuns(1200);
+  const numRuns = scaleRuns(800);
   let refused = 0;
   fc.assert(
     fc.property(

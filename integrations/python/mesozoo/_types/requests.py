@@ -245,7 +245,7 @@ class Settings(TypedDict, total=False):
     singleton: bool | None
     queue: Text | None
     priority: int | None
-    constraints: Sequence[Constraint] | None
+    constraints: Sequence[Constraint | Text] | None
     placement: Literal["pack", "spread"] | None
     notify: Text | None
     retry: Retry | None
