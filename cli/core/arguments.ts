@@ -1,13 +1,13 @@
 /** Parsers for option values. Each throws InvalidArgumentError with an example of a valid value. */
 
 import { InvalidArgumentError } from 'commander';
-import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import {
   parseMebibytes,
   parseSeconds,
   SIZE_EXPECTED,
   TIME_EXPECTED,
-} from '#protocol/tasks/text/parse-values.ts';
+} from '#protocol/core/units.ts';
+import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
 import { formatState } from '../format/labels.ts';
 

@@ -1,7 +1,7 @@
 /** Parses and formats points in time, in the time zone of this process (TZ). */
 import { InvalidArgumentError } from 'commander';
-import { parseSeconds } from '#protocol/tasks/text/parse-values.ts';
-import { isTimeZone } from '#protocol/tasks/text/time-zones.ts';
+import { isTimeZone } from '#protocol/core/time-zones.ts';
+import { parseSeconds } from '#protocol/core/units.ts';
 
 const DAY_MS = 86_400_000;
 const daysFromToday: Readonly<Record<string, number>> = { yesterday: -1, today: 0, tomorrow: 1 };

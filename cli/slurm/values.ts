@@ -2,9 +2,9 @@
 import { constants } from 'node:os';
 import { InvalidArgumentError } from 'commander';
 import { limits } from '#protocol/core/limits.ts';
+import { parseMebibytes } from '#protocol/core/units.ts';
 import { IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import { type TaskSignal, taskSignals } from '#protocol/tasks/spec/signals.ts';
-import { parseMebibytes } from '#protocol/tasks/text/parse-values.ts';
 import { formatStrftime, getDayNumber } from '../format/strftime.ts';
 import { createTimeParser, formatLocalDate } from '../format/times.ts';
 import type { Reader } from './getopt.ts';

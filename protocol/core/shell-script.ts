@@ -74,6 +74,8 @@ export function scanScript(script: string): Site[] {
     const { context, end, position } = scopes.at(-1)!;
     const character = script[at]!;
     const isHereDocument = context === 'hereDocument' || context === 'literalHereDocument';
+    // A shell finds the closing backquote before it reads comments.
+    if (character === '`' && end === '`') isComment = false;
     if (character === MARK)
       sites.push({ at, context, isComment, isEscaped: at === escapedAt, ...position });
     else if (character === '\n') {

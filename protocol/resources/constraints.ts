@@ -1,7 +1,7 @@
 /** Placement constraints: conditions on an agent's attributes, `hostname` or `agentId`. */
 import { RE2JS } from 're2js';
 import { z } from 'zod';
-import { parseRule, RULE_EXPECTED } from '../tasks/text/constraint-rules.ts';
+import { parseRule, RULE_EXPECTED } from './constraint-rules.ts';
 
 const value = z.string().max(1024);
 

@@ -3,7 +3,7 @@
  * resources.
  */
 import { limits } from '../core/limits.ts';
-import { parseMebibytes } from '../tasks/text/parse-values.ts';
+import { parseMebibytes } from '../core/units.ts';
 import { fromAmounts, inUnits, type Quantities } from './quantities.ts';
 import { roundUpTinyAmount, validateResourceName } from './resources.ts';
 

@@ -1,5 +1,5 @@
 /** Lets the options of servers and of `mesozoo up` take sizes and durations as all other options do. */
-import { parseMebibytes, parseSeconds } from '#protocol/tasks/text/parse-values.ts';
+import { parseMebibytes, parseSeconds } from '#protocol/core/units.ts';
 
 /**
  * Returns the number that `text` means in the unit that the option's name has, such as `300` for

@@ -51,15 +51,16 @@ export const sharedFiles: ReadonlySet<string> = new Set([
   'core/format.ts',
   'core/limits.ts',
   'core/shell-quote.ts',
+  'core/units.ts',
+  'resources/constraint-rules.ts',
   'tasks/history-api.ts',
   'tasks/task-groups.ts',
   'tasks/task-states.ts',
   'tasks/text/abbreviate.ts',
-  'tasks/text/constraint-rules.ts',
   'tasks/text/format-explanation.ts',
   'tasks/text/format-result.ts',
-  'tasks/text/parse-values.ts',
   'tasks/text/task-label.ts',
+  'tasks/text/task-name.ts',
 ]);
 
 /** Matches lower-case paths, except the server's own code, tests and test helpers. */

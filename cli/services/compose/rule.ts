@@ -1,9 +1,9 @@
 /** The form of a row in the table of Compose's keys, and the schemas that several rows share. */
 import { z } from 'zod';
+import { parseSeconds } from '#protocol/core/units.ts';
 import type { serviceFields } from '#protocol/services/service-file.ts';
 import { extensionKey } from '#protocol/tasks/job-file.ts';
 import type { ParameterKey } from '#protocol/tasks/spec/docker-parameters.ts';
-import { parseSeconds } from '#protocol/tasks/text/parse-values.ts';
 
 /** What one key adds to a service. The maps of several fragments are merged, and their lists joined. */
 export type Fragment = Partial<z.input<typeof serviceFields>>;

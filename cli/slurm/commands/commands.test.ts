@@ -73,9 +73,11 @@ test.each([
   'sacct -P -o WorkDir',
 ])('%s prints no control character of a job', async (line) => {
   const cwd = '/d\u001b[31mRED\u009b\nline';
-  const { request } = taskView({ taskId: 'a' });
+  const { request } = suspended;
   const task = taskView({
     taskId: 'a',
+    state: 'TASK_QUEUED',
+    submittedAtMs: Date.now(),
     request: { ...request, cwd, output: { stdout: 'o' } as never },
   });
   const cluster = new FakeCluster();

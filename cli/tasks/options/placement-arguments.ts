@@ -1,10 +1,10 @@
 /** Parsers for the placement and resource options of `submit`. */
 import { InvalidArgumentError } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { parseRule, RULE_EXPECTED } from '#protocol/resources/constraint-rules.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { GPU_ATTRIBUTE } from '#protocol/resources/gpu-models.ts';
 import { isCustomName } from '#protocol/resources/names.ts';
-import { parseRule, RULE_EXPECTED } from '#protocol/tasks/text/constraint-rules.ts';
 import { requireValue } from '../../core/arguments.ts';
 
 /**

@@ -2,9 +2,9 @@
 
 import { getInboxPrefix, LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { quoteShellWordIfNeeded } from '../../../protocol/core/shell-quote.ts';
+import { formatRules, isWritableAsRules } from '../../../protocol/resources/constraint-rules.ts';
 import type { Constraint } from '../../../protocol/resources/constraints.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
-import { formatRules, isWritableAsRules } from '../../../protocol/tasks/text/constraint-rules.ts';
 import type { Session } from '../../model/relay-protocol.ts';
 
 /** Short enough for a phone. */

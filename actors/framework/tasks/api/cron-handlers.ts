@@ -6,7 +6,7 @@ import { listJobTasks } from '#protocol/tasks/cron-api.ts';
 import type { ScheduledTask } from '../cron/store.ts';
 import type { SealedRequest } from '../model/submission.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
-import { preparePlaceholders } from '../submit/placeholders.ts';
+import { quotePlaceholders } from '../submit/placeholders.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { validateJobSize, validateSize } from '../submit/size.ts';
 import type { TaskComponents } from './components.ts';
@@ -23,7 +23,7 @@ export function createCronHandlers({
         const owner = caller.name;
         const job = listJobTasks(request).map((one) => ({
           ...one,
-          task: preparePlaceholders(one.task),
+          task: quotePlaceholders(one.task),
         }));
         for (const { task } of job) admission.admit('schedule', { request: task, owner }, caller);
         const prepared: ScheduledTask[] = [];

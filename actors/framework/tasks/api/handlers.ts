@@ -50,7 +50,7 @@ import { translateFilter } from '../search/query.ts';
 import { findTask } from '../store/task-store.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
 import type { Entrance } from '../submit/entrances.ts';
-import { preparePlaceholders } from '../submit/placeholders.ts';
+import { quotePlaceholders } from '../submit/placeholders.ts';
 import { needsMarker, planTask } from '../submit/plan.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { submitTask, validateRepeat } from '../submit/submit.ts';
@@ -148,7 +148,7 @@ export function createTaskHandlers(
     'task.submit': {
       handle: (body, { caller, trace, holdCause, respond, refuse }) => {
         const owner = caller.name;
-        const request = preparePlaceholders(body as TaskRequest);
+        const request = quotePlaceholders(body as TaskRequest);
         const { idempotencyKey: key } = request;
         const isRepeat =
           key !== undefined &&
@@ -342,7 +342,7 @@ export function createTaskHandlers(
     'task.plan': {
       handle: (body, { caller, respond, refuse }) => {
         const owner = caller.name;
-        const written = preparePlaceholders(body as TaskRequest);
+        const written = quotePlaceholders(body as TaskRequest);
         const defaults = admission.admit('plan', { request: written, owner }, caller);
         const submission = { request: applyChanges(written, defaults ?? {}), owner };
         const plan = (found?: DirectoryResult) => {

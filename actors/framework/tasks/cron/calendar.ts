@@ -3,7 +3,7 @@
  */
 import { Cron } from 'croner';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { isTimeZone } from '#protocol/tasks/text/time-zones.ts';
+import { isTimeZone } from '#protocol/core/time-zones.ts';
 
 const EXPECTED =
   'expected minute, hour, day, month and weekday, such as "30 2 * * mon-fri", or @hourly, @daily, @weekly, @monthly';

@@ -10,10 +10,10 @@ import {
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { parseSeconds } from '#protocol/core/units.ts';
 import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { resolveStates, stateGroups } from '#protocol/tasks/task-groups.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
-import { parseSeconds } from '#protocol/tasks/text/parse-values.ts';
 import { createMatcher } from '../store/filter.ts';
 
 type Predicate = (row: Columns) => boolean;

@@ -7,14 +7,14 @@ import { type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts
 import { scaleRuns } from '#tests/long-form.ts';
 import { buildElementRequest } from '../model/request.ts';
 import type { Task } from '../model/task.ts';
-import { preparePlaceholders } from './placeholders.ts';
+import { quotePlaceholders } from './placeholders.ts';
 
 type Command = Pick<SubmitInput, 'command' | 'argv' | 'container' | 'image'>;
 
 const shells = ['/bin/sh', '/bin/bash'].filter((path) => existsSync(path));
 
 function prepare(command: Command, value: string) {
-  return preparePlaceholders(
+  return quotePlaceholders(
     submitRequest.parse({ name: 'a', ...command, array: { values: [value] } }),
   );
 }
@@ -42,6 +42,7 @@ function run(written: Command, value: string, shell = '/bin/sh'): string {
 test.each<[Command, string, string]>([
   [{ command: "echo 'v={}'" }, 'a', 'v=a'],
   [{ command: `echo "$(case a in a) echo '{/}.x';; esac)" '{}'` }, 'a  b', 'a  b.x a  b'],
+  [{ command: "echo `echo b # c` '{/}.x'" }, 'a  b', 'b a  b.x'],
   [{ command: 'echo $(({} + 1))' }, '41', '42'],
   [{ argv: ['sh', '-c', 'echo {}'] }, 'a; echo ran', 'a; echo ran'],
   [{ argv: ['sh', '-c', 'echo {} "$0" "$@"', 'name', '{/}'] }, "d/it's", "d/it's name it's"],

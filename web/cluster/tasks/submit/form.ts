@@ -4,20 +4,20 @@
  */
 
 import { quoteShellWordIfNeeded } from '../../../../protocol/core/shell-quote.ts';
-import type { SubmitInput } from '../../../../protocol/tasks/task-request.ts';
+import {
+  parseMebibytes,
+  parseSeconds,
+  SIZE_EXPECTED,
+  TIME_EXPECTED,
+} from '../../../../protocol/core/units.ts';
 import {
   formatRules,
   isWritableAsRules,
   parseRules,
   RULE_EXPECTED,
-} from '../../../../protocol/tasks/text/constraint-rules.ts';
-import {
-  deriveTaskName,
-  parseMebibytes,
-  parseSeconds,
-  SIZE_EXPECTED,
-  TIME_EXPECTED,
-} from '../../../../protocol/tasks/text/parse-values.ts';
+} from '../../../../protocol/resources/constraint-rules.ts';
+import type { SubmitInput } from '../../../../protocol/tasks/task-request.ts';
+import { deriveTaskName } from '../../../../protocol/tasks/text/task-name.ts';
 import { formatArray, formatSeconds, formatSize } from '../copy-as-command.ts';
 
 export interface Field {

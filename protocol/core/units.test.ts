@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { parseQuota } from '../../resources/role-quota.ts';
-import { parseMebibytes, parseSeconds } from './parse-values.ts';
+import { parseQuota } from '../resources/role-quota.ts';
+import { parseMebibytes, parseSeconds } from './units.ts';
 
 test.each([
   ['5min', 300],

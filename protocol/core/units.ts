@@ -4,7 +4,8 @@
  */
 
 export const SIZE_EXPECTED = 'Expected a size such as 512 (MiB), 64m, 512Mi or 1.5g.';
-export const TIME_EXPECTED = 'Expected a time such as 30, 90s, 5m or 1h. 1h30m and 01:30:00 work too.';
+export const TIME_EXPECTED =
+  'Expected a time such as 30, 90s, 5m or 1h. 1h30m and 01:30:00 work too.';
 
 const NUMBER = String.raw`\d{1,15}(?:\.\d+)?|\.\d+`;
 const SIZE = new RegExp(`^(${NUMBER}) *(?:([kmgt])i?b?|(b))?$`, 'i');
@@ -55,26 +56,4 @@ function sumTerms(text: string): number | undefined {
   }
   // Rounded, because 1.1 * 3600 is 3960.0000000000005.
   return length > 0 && length === text.length ? Number(sum.toPrecision(15)) : undefined;
-}
-
-const INTERPRETER = /^(sh|bash|python[\d.]*|node|perl|ruby|Rscript|julia)$/;
-
-/** The default name of a task: the program that it runs or, for an interpreter, the script or module. */
-export function deriveTaskName(words: readonly string[]): string {
-  const tokens = words.join(' ').trim().split(/\s+/);
-  while (/^(env$|[A-Za-z_]\w*=)/.test(tokens[0] ?? '')) tokens.shift();
-  const [program = '', first = '', second = ''] = tokens;
-  const name = toTaskName(program) || 'task';
-  if (!INTERPRETER.test(name)) return name;
-  if (first === '-m') return toTaskName(second) || name;
-  // Options, redirections and placeholders such as `{}` do not name a script.
-  return (/^[\w./~]/.test(first) && toTaskName(first)) || name;
-}
-
-/** The last component of a path, reduced to the characters that a task name allows. */
-function toTaskName(path: string): string {
-  return (path.split('/').findLast((part) => part !== '') ?? '')
-    .replace(/[^A-Za-z0-9._-]+/g, '-')
-    .replace(/^[^A-Za-z0-9]+/, '')
-    .slice(0, 63);
 }

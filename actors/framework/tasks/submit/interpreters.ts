@@ -1,5 +1,5 @@
 /** Recognizes the arguments that well-known programs run as code. */
-import { findScript } from '../../core/shell-script.ts';
+import { findScript } from '#protocol/core/shell-script.ts';
 
 /** How many words before an argument are searched for its program. */
 export const LOOK_BACK_WORDS = 16;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type Constraint, constraints } from '../../resources/constraints.ts';
 import { formatRules, isWritableAsRules, parseRule, parseRules } from './constraint-rules.ts';
+import { type Constraint, constraints } from './constraints.ts';
 
 test.each([
   ...['cuda>=12', 'cuda<12', 'rack<>r1', 'rack=>1', 'rack===r1', 'rack!==r1', 'rack=!r1'],

@@ -2,7 +2,7 @@
  * The grammar of a placement rule such as `rack=r1`, in options, files, requests and the web UI.
  * Browsers load this file, so it imports no library.
  */
-import type { Constraint } from '../../resources/constraints.ts';
+import type { Constraint } from './constraints.ts';
 
 export const RULE_EXPECTED =
   'Expected for example rack=r1, rack=r1,r2, rack!=r1,r2, host~web.* (a regular expression), rack (has one), !rack (has none), rack:unique or rack:2, one in each rule. The built-in attributes are host and agentId.';
