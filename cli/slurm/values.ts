@@ -6,7 +6,7 @@ import { parseMebibytes } from '#protocol/core/units.ts';
 import { IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import { type TaskSignal, taskSignals } from '#protocol/tasks/spec/signals.ts';
 import { formatStrftime, getDayNumber } from '../format/strftime.ts';
-import { createTimeParser, formatLocalDate } from '../format/times.ts';
+import { createTimeParser, formatLocalDate, requireKnownLocalZone } from '../format/times.ts';
 import type { Reader } from './getopt.ts';
 
 const HOSTS_MAX = 65_536;
@@ -62,6 +62,8 @@ export const limitSeconds: Reader<number> = {
 export const createTimeReader = (towards: 'future' | 'past'): Reader<number> => ({
   expected: '16:00, 2027-01-31, 2027-01-31T16:00, now+1hour or now-2days',
   read(text) {
+    // Before the `try`, which would blame the text for the variable.
+    if (!/^now/i.test(text)) requireKnownLocalZone();
     try {
       return createTimeParser(towards)(normalizeTime(text, towards));
     } catch (error) {

@@ -76,7 +76,8 @@ test.each([
   const { request } = suspended;
   const task = taskView({
     taskId: 'a',
-    state: 'TASK_QUEUED',
+    state: 'TASK_RUNNING',
+    attempt,
     submittedAtMs: Date.now(),
     request: { ...request, cwd, output: { stdout: 'o' } as never },
   });

@@ -3,6 +3,7 @@
  * new address, for example from DHCP, such a connection hangs for good. The peer cannot tell that
  * from a network partition, and would wait. So the end that has lost its address requeues the job.
  */
+
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -10,6 +11,7 @@ import { AGENT_URL_VARIABLE, TASK_TOKEN_VARIABLE } from '#protocol/agents/task-r
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { isTransient, MesozooError } from '#protocol/core/errors.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
+import { escapeControls } from '../../format/sanitize.ts';
 
 const POLL_MS = 5_000;
 const ONCE = { retryTimeoutMs: 0 };
@@ -31,23 +33,21 @@ export async function watchLocalAddress(socket: Socket, taskId: string): Promise
     const task = await agent.call('task.get', { taskId }, ONCE).catch((cause: Error) => {
       if (hasWarned || isTransient(cause)) return undefined;
       // Without a master's answer, it is not known that the address is gone for good.
-      process.stderr.write(`srun: warning: ${error.message}, and ${cause.message}\n`);
+      report(`srun: warning: ${error.message}, and ${cause.message}\n`);
       hasWarned = true;
     });
     // A host whose cable was pulled loses its address too, but gets it back, and the connection
     // then continues. Such a host reaches no master meanwhile. So we act only if a master has
     // answered, and the address is still missing after that.
     if (task === undefined || socket.destroyed || !(await isRemoved(address))) continue;
-    process.stderr.write(`srun: error: ${error.message}\n`);
+    report(`srun: error: ${error.message}\n`);
     if (task.request.requeue === false) process.exit(1);
     try {
       await agent.call('task.requeue', { taskId }, ONCE);
       return;
     } catch (cause) {
       if (isTransient(cause)) continue;
-      process.stderr.write(
-        `srun: error: the job cannot be requeued: ${(cause as Error).message}\n`,
-      );
+      report(`srun: error: the job cannot be requeued: ${(cause as Error).message}\n`);
       process.exit(1);
     }
   }
@@ -63,4 +63,8 @@ async function isRemoved(address: string): Promise<boolean> {
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'EADDRNOTAVAIL';
   }
+}
+
+function report(text: string): void {
+  process.stderr.write(escapeControls(text));
 }
