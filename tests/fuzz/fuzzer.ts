@@ -16,7 +16,7 @@ export interface Target {
   /** May be asynchronous. Adds the format's checksums, if the samples are what they protect. */
   parse(bytes: Buffer, sampleIndex: number): unknown;
   /** Any other exception is a bug. */
-  readonly errors?: readonly (ErrorCode | (new () => Error))[];
+  readonly errors?: readonly (ErrorCode | (new (message: string) => Error))[];
   /** The number of inputs in `npm test`. */
   readonly runs?: number;
 }

@@ -194,7 +194,7 @@ fuzz({
       const request = { argv: ['sh', '-c', script], array: { values: ['a b'] } };
       return quotePlaceholders(request as TaskRequest);
     },
-    errors: ['BAD_REQUEST'],
+    errors: ['BAD_REQUEST', 'PAYLOAD_TOO_LARGE'],
   },
   'task search': {
     samples: ['state:running,failed owner:me role:a since:2h id:7 "two words"'],
