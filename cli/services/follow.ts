@@ -1,4 +1,5 @@
 /** Waits for the outcome of a change to a service. Progress goes to stderr, and the result to stdout. */
+
 import { MesozooError } from '#protocol/core/errors.ts';
 import type {
   DeploymentView,
@@ -9,6 +10,7 @@ import type { Context } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { printResult } from '../core/print-result.ts';
 import { decodeLines } from '../format/line-splitter.ts';
+import { keepControls } from '../format/sanitize.ts';
 import type { Stream } from '../tasks/stream.ts';
 import { streamMarks } from '../tasks/stream.ts';
 import type { NoteSummary } from './file/notes.ts';
@@ -163,7 +165,8 @@ async function reportFailure(
     await readLines(context, failure.taskId, { tail: FAILURE_LINES }, (stream, read) => {
       output ??= { stdout: '', stderr: '' };
       output[stream] += read.toString();
-      for (const line of decodeLines(read)) lines.push(`  ${streamMarks[stream]} ${line}`);
+      for (const line of decodeLines(read))
+        lines.push(`  ${streamMarks[stream]} ${keepControls(line)}`);
     });
   if (state === 'rolledBack')
     lines.push(

@@ -1,4 +1,5 @@
 /** Reads and follows the output of a service's instances, line by line. */
+
 import { setMaxListeners } from 'node:events';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';

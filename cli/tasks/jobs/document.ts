@@ -3,9 +3,9 @@
 import { isAlias, isMap, isNode, isSeq, parseDocument } from 'yaml';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { SIZE_EXPECTED, TIME_EXPECTED } from '#protocol/core/units.ts';
 import { getFieldUnit, isTextForNumber } from '#protocol/core/validation.ts';
 import { extensionKey } from '#protocol/tasks/job-file.ts';
-import { SIZE_EXPECTED, TIME_EXPECTED } from '#protocol/tasks/text/parse-values.ts';
 import { decodeText } from '#runtime/basics/user-text.ts';
 import { type InputLimit, readInputSync } from '../../core/bounded-input.ts';
 

@@ -3,8 +3,8 @@
  * written as in an option, such as `mem: 4g`. A request has plain numbers.
  */
 import type { z } from 'zod';
+import { parseMebibytes, parseSeconds } from '#protocol/core/units.ts';
 import { getFieldUnit, getValueAt } from '#protocol/core/validation.ts';
-import { parseMebibytes, parseSeconds } from '#protocol/tasks/text/parse-values.ts';
 
 const parsers = { MiB: parseMebibytes, seconds: parseSeconds };
 

@@ -1,10 +1,10 @@
 /** Parsers for the placement and resource options of `submit`. */
 import { InvalidArgumentError } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { parseRule, RULE_EXPECTED } from '#protocol/resources/constraint-rules.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import { GPU_ATTRIBUTE } from '#protocol/resources/gpu-models.ts';
 import { findIntendedName, isCustomName } from '#protocol/resources/names.ts';
-import { parseConstraint, RULE_EXPECTED } from '#protocol/tasks/text/parse-values.ts';
 import { requireValue } from '../../core/arguments.ts';
 
 /**
@@ -15,7 +15,7 @@ export function collectConstraints(
   text: string,
   previous: readonly Constraint[] = [],
 ): readonly Constraint[] {
-  return [...previous, requireValue(parseConstraint(text), RULE_EXPECTED)];
+  return [...previous, ...requireValue(parseRule(text), RULE_EXPECTED)];
 }
 
 /**
