@@ -70,7 +70,10 @@ function parseJson(payload: Uint8Array): { value: Record<string, unknown> } {
   return { value: JSON.parse(new TextDecoder().decode(payload)) };
 }
 
-function toError(outcome: Exclude<Outcome, { kind: 'reply' }>, subject: string): MesozooError {
+export function toError(
+  outcome: Exclude<Outcome, { kind: 'reply' }>,
+  subject: string,
+): MesozooError {
   if (outcome.kind === 'error') return outcome.error;
   if (outcome.kind === 'noResponder')
     return new MesozooError('UNAVAILABLE', `no responders on ${subject}`);

@@ -70,8 +70,44 @@ test('a query selects among live and archived tasks', () => {
     ['before:1m', 'Report-done'],
     ['owner:me state:waiting', 'held large'],
     ['owner:ada', ''],
+    ['id:1,3', 'runs Report-done'],
+    ['id:2-4', 'large runs report-broken'],
+    ['name:run', ''],
+    ['name:runs,h*', 'held runs'],
+    ['r?n', 'runs'],
+    [done.slice(0, -2), 'Report-done'],
+    [done.slice(0, -7), ''],
   ];
   expect(rows.map(([words]) => [words, findNames(search(words!))])).toEqual(rows);
+});
+
+test('a search takes the elements of an array as commands name them', () => {
+  const sweep = cluster.submit({ name: 'sweep', array: { indices: '5-7' } });
+  cluster.submit({ name: 'sweep_6', held: true });
+  cluster.run(500);
+  const rows = [
+    ['1_5', 'sweep _5'],
+    ['id:1_6', 'sweep _6'],
+    ['sweep_6', 'sweep_6 sweep _6'],
+    ['sweep_[1-6:4]', 'sweep _5'],
+    [`${sweep}_[6,5]`, 'sweep _5 _6'],
+    ['1_9', ''],
+    ['swe_5', ''],
+  ];
+  const find = (words: string) => findNames(search(words, { open: [sweep] }));
+  expect(rows.map(([words]) => [words, find(words!)])).toEqual(rows);
+});
+
+test('a task, and an element of a retried array, name their retries', () => {
+  const sweep = cluster.submit({ name: 'sweep', array: { indices: '1-2' } });
+  end(`${sweep}_1`, 'TASK_FINISHED');
+  end(`${sweep}_2`, 'TASK_FAILED');
+  const listRetries = () =>
+    ['', '_1', '_2'].map((end) => cluster.ask('task.explain', { taskId: sweep + end }).retriedAs);
+  expect(listRetries()).toEqual([undefined, undefined, undefined]);
+  const { taskId } = cluster.ask('task.retry', { taskId: sweep });
+  cluster.run(500);
+  expect(listRetries()).toEqual([taskId, undefined, `${taskId}_2`]);
 });
 
 test("the other states are counted too, and each row describes its task's status", () => {

@@ -102,7 +102,7 @@ export const agentEndpoints = {
     reply: replyType<AgentEntry & AgentLosses>(),
     permission: 'operator',
     audit: auditSettings,
-    webUi: false,
+    webUi: true,
   }),
   'cluster.unreserve': defineEndpoint({
     description: "Releases a role's dynamic reservations on an agent.",

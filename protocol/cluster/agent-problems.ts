@@ -5,7 +5,10 @@ import type { Problem } from './problems.ts';
 
 type AgentProblems = Pick<AgentView, 'fault' | 'launchProblems'>;
 type AgentReport = AgentProblems &
-  Pick<AgentView, 'agentId' | 'hostname' | 'state' | 'drain' | 'launchProblemsOwner'>;
+  Pick<
+    AgentView,
+    'agentId' | 'hostname' | 'state' | 'drain' | 'launchProblemsOwner' | 'failedTasks'
+  >;
 
 export interface HostReports {
   /** May leave out the agents that are reachable and have no fault. */
@@ -50,7 +53,9 @@ export function* listHostProblems({ agents, hosts = [] }: HostReports): Generato
     for (const why of listAgentProblems(agent)) {
       const message = `host ${host} cannot start ${extent} tasks: ${why}`;
       const remedy = 'an operator can repair or drain the host';
-      yield { code: 'AGENT_FAULT', ...fault, message, remedy, sinceMs: agent.fault?.sinceMs };
+      const subjects = { agentId: agent.agentId, tasks: agent.failedTasks };
+      const sinceMs = agent.fault?.sinceMs;
+      yield { code: 'AGENT_FAULT', ...fault, ...subjects, message, remedy, sinceMs };
     }
   }
 }

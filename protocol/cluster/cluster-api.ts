@@ -59,6 +59,8 @@ export interface AgentView {
   readonly launchProblems?: readonly string[];
   /** Set if their only evidence is that this user's tasks have failed on the host. */
   readonly launchProblemsOwner?: string;
+  /** Set while the host is avoided because tasks fail there: the numbers of those to run again. */
+  readonly failedTasks?: readonly string[];
 }
 export interface FrameworkView {
   readonly owner: string;

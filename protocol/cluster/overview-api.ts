@@ -47,7 +47,7 @@ export const overviewEndpoints = {
         .describe(
           'Terms that must each occur in the id, the host name or an attribute (`rack=r1`)',
         ),
-      agentId: z.string().max(128).optional().describe('Only this agent'),
+      agentId: z.string().max(128).optional().describe('Only the agent with this id or name'),
       states: z
         .array(z.enum(agentStates))
         .max(agentStates.length)

@@ -82,6 +82,10 @@ export interface Problem {
   readonly owner?: string | undefined;
   /** For a service: the host, volume or other service that it waits for, as an `object`. */
   readonly cause?: string | undefined;
+  /** The numbers of the first tasks that the remedy acts on, or of a schedule's failed run. */
+  readonly tasks?: readonly string[] | undefined;
+  /** The agent that the remedy acts on. */
+  readonly agentId?: string | undefined;
 }
 
 /** What a problem says to people. */

@@ -208,7 +208,7 @@ export const roleEndpoints = {
     reply: replyType<{ readonly role: string }>(),
     permission: 'operator',
     audit: auditSettings,
-    webUi: false,
+    webUi: true,
   }),
   'role.list': defineEndpoint({
     description: 'Lists roles in pages, with settings, guarantee, allocation and task counts.',

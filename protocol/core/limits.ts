@@ -158,6 +158,8 @@ export const limits = {
   webUiRequestsInFlight: 64,
   /** A web UI connection with this much unread data is closed; the browser reconnects. */
   webUiUnreadBytes: 8 * 1024 * 1024,
+  /** Downloads of the web UI at one master. Each holds about a megabyte. */
+  webUiDownloads: 32,
   launchesPerAccept: 1000,
   /** Tasks of one LAUNCH_GROUP. Each refers to all others, and all are persisted in one write. */
   tasksPerGroup: 64,

@@ -273,7 +273,7 @@ export const taskEndpoints = {
     reply: replyType<{ taskId: string; state: TaskState }>(),
     permission: 'object',
     audit: auditSettings,
-    webUi: false,
+    webUi: true,
   }),
   'task.payload': defineEndpoint({
     description: 'Returns one of the `files` that a task was submitted with.',

@@ -13,7 +13,7 @@ export const searchQuery = z
   .string()
   .max(limits.searchCharacters)
   .describe(
-    'Terms that must all match: `state:failed,waiting` `role:team` (includes subroles) `owner:me` `agent:NAME` (or its id) `since:2h` `before:30d` `id:ID`, where a comma means "or". Any other term matches part of the name, a task number or an id',
+    'Terms that must all match: `state:failed,waiting` `role:team` (includes subroles) `owner:me` `agent:NAME` (or its id) `since:2h` `before:30d` `name:NAME` `id:ID` (or `13`, `8_17`, `1-500`), where a comma means "or". Any other term matches part of the name, a task number, an id or its beginning, elements that have been created (`8_17`, `sweep_[1-5]`) or an instance (`web[0]`)',
   );
 
 export const searchSorts = ['age', 'name', 'state', 'role', 'owner', 'ended'] as const;

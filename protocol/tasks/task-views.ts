@@ -184,6 +184,8 @@ export interface ExplainReply {
   readonly state: TaskState;
   /** One human-readable sentence that explains the task's state. */
   readonly summary: string;
+  /** For a task that has ended: the id of its first retry. */
+  readonly retriedAs?: string;
   /** Set if the task is waiting for something. */
   readonly waitingFor?:
     | 'dependencies'
@@ -261,7 +263,7 @@ export interface ExplainReply {
   readonly never?: true;
 }
 /** The result of a dry run: what would happen if the request were submitted now. */
-export interface PlanReply extends Omit<ExplainReply, 'taskId' | 'state'> {
+export interface PlanReply extends Omit<ExplainReply, 'taskId' | 'state' | 'retriedAs'> {
   readonly runsNow: boolean;
   /** The number that the task would get. A dry run does not use it up. */
   readonly number: number;

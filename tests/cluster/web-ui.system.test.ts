@@ -11,6 +11,7 @@ import { load } from '#web/testing/page.ts';
 import { launchBrowser } from '../support/browser.ts';
 import { reservePortOffset } from '../support/nats-server.ts';
 import { longMasterSessionEnv, requestJson, startCluster, type TestCluster } from './harness.ts';
+import { actionCases } from './web-ui/action-cases.ts';
 import { clusterCases, failoverCase } from './web-ui/cluster-cases.ts';
 import type { Fixture } from './web-ui/fixture.ts';
 import { serverCases } from './web-ui/server-cases.ts';
@@ -75,6 +76,7 @@ describe('the web UI', () => {
   serverCases(() => fixture);
   clusterCases(() => fixture);
   taskCases(() => fixture);
+  describe('actions', () => actionCases(() => fixture));
   describe('services', () => serviceCases(() => fixture));
 
   test('the inspector shows a master failover', { timeout: 180_000 }, async () => {

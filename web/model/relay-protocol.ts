@@ -10,6 +10,8 @@ export const livePath = '/web/live';
 
 export const sandboxPath = '/web/sandbox';
 
+export const downloadPath = '/web/download';
+
 export const closeCodes = { malformed: 4400, unauthenticated: 4401 } as const;
 
 export interface Handshake {
@@ -22,8 +24,29 @@ export interface SocketTarget {
   readonly handshake?: Handshake;
 }
 
-/** The only request that a master answers itself, even as a standby. The reply is a Session. */
+/** A master answers this request itself, even as a standby. The reply is a Session. */
 export const sessionRequest = 'page.session';
+
+/** So it does this one, whose body is a DownloadRequest. The reply is a DownloadTicket. */
+export const ticketRequest = 'page.download';
+
+/** A file of a task's last attempt, or a stream of any attempt. The browser saves it as `name`. */
+export type DownloadRequest = {
+  readonly taskId: string;
+  readonly rank: number;
+  readonly name: string;
+} & (
+  | { readonly path: string }
+  | { readonly attempt: number; readonly stream: 'stdout' | 'stderr' }
+);
+
+export interface DownloadTicket {
+  /** One GET of this path at the connected master returns the bytes from `from` up to `to`. */
+  readonly path: string;
+  /** Above 0 if the agent has dropped the beginning of the output. */
+  readonly from: number;
+  readonly to: number;
+}
 
 export interface Session {
   readonly cluster: string;

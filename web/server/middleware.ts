@@ -7,6 +7,7 @@ import type { Socket } from 'node:net';
 import type { Http, HttpReply, HttpRequest } from '../../actors/ports/actor.ts';
 import { textResponse } from '../../actors/shared/http/responses.ts';
 import type { NodeHttp } from '../../runtime/net/http/http.ts';
+import { downloadPath } from '../model/relay-protocol.ts';
 import type { WebUiServer, WebUiServerOptions } from './web-ui-server.ts';
 
 const isWebUiPath = (path: string) => path === '/' || /^\/(web|protocol)\//.test(path);
@@ -29,12 +30,15 @@ export function withWebUi(http: NodeHttp, options: WebUiServerOptions): Http & {
         if (!isWebUiPath(request.path) || !['GET', 'HEAD'].includes(request.method))
           return api(request, reply);
         void loadServer()
-          .then((ready) => ready.handleRequest(request))
+          .then(async (ready) =>
+            request.path === downloadPath && request.method === 'GET'
+              ? ready.downloads.send(request.query.get('ticket') ?? '', reply)
+              : reply(await ready.handleRequest(request)),
+          )
           .catch((error) => {
             logFailure(error);
-            return textResponse(500, "Cannot serve the web UI: see the master's log");
-          })
-          .then(reply);
+            reply(textResponse(500, "Cannot serve the web UI: see the master's log"));
+          });
       };
       const names = [address.host, ...(address.ownNames ?? [])];
       const open = (request: IncomingMessage, socket: Socket, head: Buffer) =>

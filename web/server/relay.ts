@@ -5,10 +5,17 @@
 import type { WebSocket } from 'ws';
 import { z } from 'zod';
 import type { Clock, Timer } from '../../actors/ports/actor.ts';
+import { MesozooError } from '../../protocol/core/errors.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
-import { closeCodes, type Session, sessionRequest } from '../model/relay-protocol.ts';
+import {
+  closeCodes,
+  type Session,
+  sessionRequest,
+  ticketRequest,
+} from '../model/relay-protocol.ts';
 import { type Principal, parseJson } from './authentication.ts';
+import type { Downloads } from './downloads.ts';
 import { createSubjectResolver } from './relayed-endpoints.ts';
 import { type RequestClient, serializeError } from './request-client.ts';
 
@@ -16,6 +23,7 @@ export interface RelayDeps {
   readonly socket: WebSocket;
   readonly principal: Principal;
   readonly requests: RequestClient;
+  readonly downloads: Downloads;
   readonly session: () => Promise<Session>;
   readonly clock: Clock;
   readonly cluster: string;
@@ -80,6 +88,7 @@ export class Relay {
     timeoutMs,
   }: z.output<typeof relayRequest>): Promise<string> {
     if (endpoint === sessionRequest) return JSON.stringify(await this.deps.session());
+    if (endpoint === ticketRequest) return this.prepareDownload(body);
     const subject = this.resolveSubject(endpoint);
     if (subject === undefined)
       return serializeError('BAD_REQUEST', `endpoint "${endpoint}" is not available to the web UI`);
@@ -89,6 +98,16 @@ export class Relay {
       timeoutMs,
       `web-ui:${this.deps.principal.address}`,
     );
+  }
+
+  private async prepareDownload(body: unknown): Promise<string> {
+    try {
+      return JSON.stringify(await this.deps.downloads.prepare(this.deps.principal, body));
+    } catch (error) {
+      if (error instanceof MesozooError) return serializeError(error.code, error.message);
+      // A joined host may have sent any reply, which must not stop the master.
+      return serializeError('INTERNAL', "the agent's reply is not valid");
+    }
   }
 
   private send(id: number, reply: string): void {

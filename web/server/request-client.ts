@@ -3,12 +3,18 @@
  * are only relayed.
  */
 
-import { NO_RESPONDERS, RequestMultiplexer } from '../../actors/client/request-multiplexer.ts';
+import { type Caller, toError } from '../../actors/client/request-client.ts';
+import {
+  NO_RESPONDERS,
+  type OutcomeHandler,
+  RequestMultiplexer,
+} from '../../actors/client/request-multiplexer.ts';
 import type { Clock, Delivery, Random, Transport } from '../../actors/ports/actor.ts';
 import { hasGrant } from '../../actors/shared/auth/caller.ts';
 import { type Holder, toHolder } from '../../actors/shared/auth/shared-limit.ts';
 import { LOCAL_USER, originToken } from '../../protocol/auth/owners.ts';
 import { isMap } from '../../protocol/core/checks.ts';
+import { encode } from '../../protocol/core/codec.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
 import type { CallName, CallReply, CallRequest } from '../../protocol/nats/calls.ts';
 import { createSubjects, parseSubjectHost } from '../../protocol/nats/subjects.ts';
@@ -22,6 +28,7 @@ export interface RequestClientDeps {
 }
 
 const TIMEOUT_MS = 3_000;
+const READ_TIMEOUT_MS = 5_000;
 
 export class RequestClient {
   private readonly deps: RequestClientDeps;
@@ -65,6 +72,22 @@ export class RequestClient {
     const subject = createSubjects(this.deps.cluster, owner).endpoint(name);
     const reply = parseJson(await this.send(subject, request, timeoutMs));
     return isMap(reply) && !('error' in reply) ? (reply as CallReply<Name>) : undefined;
+  }
+
+  /** Returns a function that calls an endpoint as `owner`, in MessagePack, so that bytes stay raw. */
+  createCaller(owner: string, from: string): Caller<never> {
+    const subjects = createSubjects(this.deps.cluster, owner);
+    return (name, request) =>
+      new Promise((resolve, reject) => {
+        const subject = subjects.endpoint(name);
+        const settle: OutcomeHandler = (outcome) =>
+          outcome.kind === 'reply'
+            ? resolve(outcome.value as never)
+            : reject(toError(outcome, subject));
+        const host = parseSubjectHost(subject);
+        const options = { deadlineMs: READ_TIMEOUT_MS, host, suffix: `-${originToken(from)}` };
+        this.requests.open(settle, options).send(subject, encode(request, 'msgpack'));
+      });
   }
 
   /** Returns undefined while there is no leader to decide. */

@@ -1,7 +1,8 @@
 /**
  * Serves the cluster's web UI from a master, leader or standby. Static files are public and reveal
  * only the masters' addresses. All data goes over two WebSockets, authenticated by the master's
- * HTTP API: `/web/link` (relay.ts) and `/web/live` (inspector/event-hub.ts, for statecharts).
+ * HTTP API: `/web/link` (relay.ts) and `/web/live` (inspector/event-hub.ts, for statecharts). A
+ * download is a GET with a ticket from the first (downloads.ts).
  */
 
 import { createHmac } from 'node:crypto';
@@ -21,6 +22,7 @@ import { rejectedCode } from '../model/inspector-protocol.ts';
 import { livePath, relayPath, type Session, sandboxPath } from '../model/relay-protocol.ts';
 import { authenticate, type HttpHandler, type Principal } from './authentication.ts';
 import { browserBundles } from './bundles.ts';
+import { Downloads } from './downloads.ts';
 import { buildHeaders, type ServedFile, StaticFiles } from './files.ts';
 import { EventHub, type EventHubOptions } from './inspector/event-hub.ts';
 import { MasterDirectory } from './master-directory.ts';
@@ -62,6 +64,7 @@ const connectionLimit = new SharedLimit({
 const isNavigation = ({ headers }: HttpRequest) => headers.get('accept')?.includes('text/html');
 
 export class WebUiServer {
+  readonly downloads: Downloads;
   private readonly options: WebUiServerOptions;
   private readonly files = new StaticFiles();
   private readonly sockets = new WebSocketServer({
@@ -80,6 +83,7 @@ export class WebUiServer {
   constructor(options: WebUiServerOptions) {
     this.options = options;
     this.requests = new RequestClient(options);
+    this.downloads = new Downloads({ ...options, requests: this.requests });
     this.masters = new MasterDirectory({ ...options, requests: this.requests });
   }
 
@@ -235,7 +239,8 @@ export class WebUiServer {
         pass: this.createOriginToken(peer.origin ?? `http://${peer.host}`),
       };
     };
-    new Relay({ ...this.options, socket, principal, session, requests: this.requests }).start();
+    const { requests, downloads } = this;
+    new Relay({ ...this.options, socket, principal, session, requests, downloads }).start();
   }
 
   /** Streams statecharts to operators only, because they reveal every user's tasks. */

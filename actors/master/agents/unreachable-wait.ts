@@ -138,6 +138,8 @@ function describeWaits({ id }: Agent, host: string, numbers: readonly string[]):
     code: 'TASK_UNREACHABLE',
     severity: 'degraded',
     object: `host/${host}`,
+    tasks: named,
+    agentId: id,
     message: `${subject} for the unreachable host ${host}, and may still run there`,
     remedy: `bring the host back; or, once nothing runs there, use "mesozoo requeue ${named.join(' ')}" or "mesozoo kill"; if it will never return, an operator can run "mesozoo agent gone ${id}"`,
   };

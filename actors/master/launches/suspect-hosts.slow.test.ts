@@ -119,6 +119,7 @@ describe('one bad host of three', () => {
         expect([lab.countLaunchesMax(), lab.listProblems()]).toEqual([1, naming(0)]);
         const numbers = failed.map((id) => formatTaskNumber(lab.cluster.get(id)));
         expect(lab.listProblems()[0]).toContain(`"mesozoo retry ${numbers.join(' ')}"`);
+        expect(lab.listFaults()).toMatchObject([{ tasks: numbers, agentId: getAgentId(0) }]);
       },
     );
 

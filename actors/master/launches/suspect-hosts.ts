@@ -296,5 +296,5 @@ function describeProblem(
       ? `. To run the tasks again that have failed there: "mesozoo retry ${failedTasks.join(' ')}"`
       : '';
   const message = `tasks of ${owner} have failed there in a row, while others succeeded on other hosts. See "mesozoo explain ${example}", repair the host, and run "mesozoo agent undrain ${getAgentName(agentId)}"${retry}`;
-  return { message, owner };
+  return { message, owner, failedTasks };
 }

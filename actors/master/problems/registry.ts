@@ -83,7 +83,7 @@ function truncate(problems: Problem[]): Problem[] {
   const unmuted = problems.filter((one) => !isMuted(one));
   const ordered = [...sortFairly(unmuted, (one) => one), ...problems.filter(isMuted)];
   const rest = ordered.splice(PROBLEMS_PER_CODE_MAX);
-  const { owner, cause, ...worst } = rest[0]!;
+  const { owner, cause, tasks, agentId, ...worst } = rest[0]!;
   const message = `the list leaves out ${rest.length} more with the code ${worst.code}`;
   return [...ordered, { ...worst, object: 'more', message, remedy: 'solve the others first' }];
 }

@@ -30,6 +30,8 @@ export interface LaunchProblem {
   readonly message: string;
   /** Set if the only evidence is that this user's tasks have failed. */
   readonly owner?: string;
+  /** The numbers of those tasks, unless they were run again. */
+  readonly failedTasks?: readonly string[];
 }
 
 export class AgentRegistry {
@@ -362,12 +364,14 @@ function subtractExternalUse(
 
 function toLaunchProblemsView(
   problems: readonly LaunchProblem[],
-): Pick<AgentView, 'launchProblems' | 'launchProblemsOwner'> {
+): Pick<AgentView, 'launchProblems' | 'launchProblemsOwner' | 'failedTasks'> {
   const messages = new Set(problems.map(({ message }) => message));
   const { owner } = problems[0]!;
+  const failed = problems.flatMap(({ failedTasks }) => (failedTasks ? [failedTasks] : []));
   const hasOneOwner = owner !== undefined && problems.every((one) => one.owner === owner);
   return {
     launchProblems: [...messages].slice(0, LAUNCH_PROBLEMS_LISTED),
     ...(hasOneOwner && { launchProblemsOwner: owner }),
+    ...(failed.length > 0 && { failedTasks: failed.slice(0, LAUNCH_PROBLEMS_LISTED).flat() }),
   };
 }

@@ -136,6 +136,14 @@ export function serverCases(fixture: () => Fixture): void {
       expect(await fixture().call('user.audit', { user: 'bob' })).toMatchObject({
         entries: [{ action: 'role.apply', from: expect.stringContaining('web-ui') }],
       });
+      const { taskId } = await fixture().call('task.submit', { name: 'own', command: 'echo x' });
+      await fixture().call('task.wait', { taskIds: [taskId] });
+      for (const source of [{ path: 'stdout' }, { attempt: 1, stream: 'stdout' }])
+        expect(
+          await call('page.download', { taskId, rank: 0, name: 'x', ...source }),
+        ).toMatchObject({
+          error: { code: 'NOT_ALLOWED' },
+        });
       expect(await waitForClose('/web/live', createHandshake(password))).toEqual([rejectedCode]);
       for (const path of ['/web/link', '/web/live'])
         expect(

@@ -4,11 +4,12 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { AgentRow } from '../../../protocol/cluster/overview-api.ts';
+import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
 import { formatMebibytes } from '../../../protocol/core/format.ts';
 import { type Content, html } from '../../ui/html.ts';
 import { sendRequest } from '../api/connection.ts';
-import { denyUnlessOperator } from '../api/permissions.ts';
-import { useRequest } from '../api/use-request.ts';
+import { denyUnlessOperator, hasPermission } from '../api/permissions.ts';
+import { usePolling, useRequest } from '../api/use-request.ts';
 import { Action } from '../components/action.ts';
 import { ChartLink } from '../components/chart-link.ts';
 import { Command } from '../components/command.ts';
@@ -23,12 +24,15 @@ import {
 import { Panel } from '../components/panel.ts';
 import { StatusIcon } from '../components/status-icon.ts';
 import { formatTime } from '../components/time.ts';
+import { Prose } from '../lists/prose.ts';
+import { listVolumes } from '../lists/volumes.ts';
 import { rowKeys, useKeys } from '../navigation/keys.ts';
 import { buildHref } from '../navigation/route.ts';
 import { AllocationBar, formatAllocation } from './allocation.ts';
 import { agentStates } from './states.ts';
 
 const TASKS_SHOWN = 200;
+const VOLUMES_NAMED = 5;
 const drainDeadlines = [
   ['', 'No deadline'],
   ['3600', 'Deadline: 1 hour'],
@@ -36,20 +40,30 @@ const drainDeadlines = [
   ['0', 'Deadline: now'],
 ] as const;
 
-export function Agent({ agentId }: { agentId: string }): VNode {
-  const result = useRequest('cluster.search', { agentId });
-  const agent = result.value?.agents[0];
+/** `id` may be the agent's name. */
+export function Agent({ id }: { id: string }): VNode {
+  const result = useRequest('cluster.search', { agentId: id });
+  const volumes = usePolling('volumes', listVolumes, { everyMs: 10_000 }).value ?? [];
+  const { agents = [] } = result.value ?? {};
+  const agent = agents.find(({ state }) => state === 'active') ?? agents[0];
   useKeys(rowKeys);
   if (agent === undefined)
-    return html`<${Panel} title=${agentId} result=${result}>
+    return html`<${Panel} title=${id} result=${result}>
       ${result.value && html`<p class="empty">This agent is not registered: it has shut down or was removed. <a href="#/agents">All agents</a></p>`}
     <//>`;
-  const { hostname, state, total, attributes, lending, reserved = [] } = agent;
+  const { agentId, hostname, state, total, attributes, lending, reserved = [] } = agent;
+  const ownVolumes = volumes.filter((one) => one.agentId === agentId && one.state !== 'lost');
+  const reasons = [
+    agent.drain?.reason,
+    agent.fault?.reason,
+    ...(agent.launchProblems ?? []),
+    agent.drain && ownVolumes.length > 0 && explainVolumes(agent, ownVolumes),
+  ];
   return html`<div class="columns">
     <div class="column">
       <${Panel} title=${getAgentName(agentId)} note=${`on ${hostname}`} side=${html`<${ChartLink} of=${[`agent.${agentId}`]} />`}>
         <p class="pad status-summary"><${StatusIcon} kind=${agentStates[state].icon} /><span>${agentStates[state].label}${formatStateDetails(agent)}</span></p>
-        ${[agent.drain?.reason, agent.fault?.reason].map((reason) => reason && html`<p class="pad status-summary"><${StatusIcon} kind="warn" /><span>${reason}</span></p>`)}
+        ${reasons.map((reason) => reason && html`<div class="pad status-summary"><${StatusIcon} kind="warn" /><${Prose} text=${reason} /></div>`)}
         ${state !== 'gone' && html`<${DrainControls} agent=${agent} />`}
       <//>
       <${RunningTasks} agentId=${agentId} />
@@ -62,6 +76,7 @@ export function Agent({ agentId }: { agentId: string }): VNode {
               html`<dt>${formatResourceName(name)}</dt><dd><${AllocationBar} summary=${agent} name=${name} />${formatAllocation(agent, name)}</dd>`,
           )}
           ${lending && html`<dt>lendable</dt><dd>${formatAmount('cpus', lending.lendableCpus)}, allocated and unused by their tasks</dd>`}
+          ${ownVolumes.length > 0 && html`<dt>volumes</dt><dd><a href=${buildHref('volumes', '', { q: agentId })}>${pluralize(ownVolumes.length, 'volume')}</a></dd>`}
           ${reserved.map((one) => html`<dt>reserved</dt><dd>${formatResources(one.resources)} for ${one.role}</dd>`)}
         </dl>
       <//>
@@ -72,6 +87,13 @@ export function Agent({ agentId }: { agentId: string }): VNode {
       <//>
     </div>
   </div>`;
+}
+
+function explainVolumes({ state }: AgentRow, volumes: readonly VolumeView[]): string {
+  const names = volumes.slice(0, VOLUMES_NAMED).map(({ name }) => name);
+  const rest = volumes.length > names.length ? ` and ${volumes.length - names.length} more` : '';
+  const effect = state === 'draining' ? 'cannot move, and stops only at a deadline' : 'cannot run';
+  return `it has the ${volumes.length > 1 ? 'volumes' : 'volume'} ${names.join(', ')}${rest}. An instance with a volume here ${effect}: undrain the agent, or use "mesozoo volume move"`;
 }
 
 /** Returns the rest of a sentence that begins with the agent's state or host name. */
@@ -98,21 +120,24 @@ function formatStateDetails({ state, attempts, drain, unreachable, ...agent }: A
   return `${since(unreachable.sinceMs)}: unless it reconnects, it will be removed at ${formatTime(unreachable.untilMs, true)}${affected}.`;
 }
 
-function DrainControls({ agent: { agentId, drain, attempts } }: { agent: AgentRow }): VNode {
+function DrainControls({ agent }: { agent: AgentRow }): VNode {
+  const { agentId, state, drain, attempts, launchProblems } = agent;
   const [within, setWithin] = useState('');
   const isDrained = drain !== undefined;
   const withinSeconds = within === '' ? undefined : Number(within);
   const run = (name: 'drain' | 'undrain', more?: { withinSeconds?: number }) => async () => {
     await sendRequest(`cluster.${name}`, { agentId, ...more });
   };
+  const markGone = async () => void (await sendRequest('cluster.gone', { agentId }));
   const evictsTasks = withinSeconds !== undefined && attempts > 0;
   const hasTasks = attempts > 0;
   const option = evictsTasks ? ` --within ${within}s` : '';
   const command = isDrained && option === '' ? `undrain ${agentId}` : `drain ${agentId}${option}`;
   return html`<div class="buttons pad">
-      ${isDrained && html`<${Action} key="undrain" label="Undrain" run=${run('undrain')} denied=${denyUnlessOperator()} />`}
+      ${(isDrained || launchProblems) && html`<${Action} key="undrain" label="Undrain" run=${run('undrain')} denied=${denyUnlessOperator()} />`}
       ${
         hasTasks &&
+        hasPermission('operate') &&
         html`<select class="field" aria-label="Drain deadline" value=${within} onChange=${({ target }: Event) => setWithin((target as HTMLSelectElement).value)}>
           ${drainDeadlines.map(([value, label]) => html`<option value=${value}>${label}</option>`)}
         </select>`
@@ -121,8 +146,13 @@ function DrainControls({ agent: { agentId, drain, attempts } }: { agent: AgentRo
         (!isDrained || evictsTasks) &&
         html`<${Action}
           key="drain" label=${isDrained ? 'Set deadline' : 'Drain'} run=${run('drain', evictsTasks ? { withinSeconds } : {})} denied=${denyUnlessOperator()}
-          confirm=${evictsTasks ? `Up to ${pluralize(attempts, 'task')} will be killed and requeued.` : undefined}
+          subject=${within} confirm=${evictsTasks ? `Up to ${pluralize(attempts, 'task')} will be killed and requeued.` : undefined}
         />`
+      }
+      ${
+        state === 'unreachable' &&
+        html`<${Action} key="gone" label="Mark as gone" kind="danger" run=${markGone} denied=${denyUnlessOperator()}
+          confirm=${`It can never register again, and its ${pluralize(attempts, 'task')} will be lost.`} />`
       }
     </div>
     <div class="pad"><${Command} text=${`mesozoo agent ${command}`} /></div>`;
@@ -133,7 +163,8 @@ function RunningTasks({ agentId }: { agentId: string }): Content {
   const { tasks = [], more } = result.value ?? {};
   // A task has no `used` before its first sample, and while its agent is unreachable.
   const hasGpus = tasks.some(({ used }) => used && formatGpuUsage(used));
-  const all = html`<a class="link" href=${buildHref('tasks', '', { q: `agent:${agentId}` })}>All tasks</a>`;
+  const all = html`<a class="link" href=${buildHref('tasks', '', { q: `state:failed agent:${agentId}` })}>Failed tasks</a>
+    <a class="link" href=${buildHref('tasks', '', { q: `agent:${agentId}` })}>All tasks</a>`;
   return html`<${Panel} title="Running tasks" note=${more ? `first ${TASKS_SHOWN}` : undefined} side=${all} result=${result}>
     ${result.value && tasks.length === 0 && html`<p class="empty">No running tasks.</p>`}
     ${

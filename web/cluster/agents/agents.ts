@@ -38,7 +38,7 @@ const allStates = Object.keys(agentStates) as AgentState[];
 
 export function Agents(): VNode {
   const { id } = route.value;
-  return id === '' ? html`<${AgentList} />` : html`<${Agent} agentId=${id} />`;
+  return id === '' ? html`<${AgentList} />` : html`<${Agent} id=${id} />`;
 }
 
 function AgentList(): VNode {

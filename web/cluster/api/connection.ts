@@ -71,7 +71,7 @@ export function sendRequest<Name extends CallName, Field extends PropertyKey = n
   return relay(name, body, options);
 }
 
-function relay<Reply>(
+export function relay<Reply>(
   name: string,
   body: object = {},
   { timeoutMs = TIMEOUT_MS } = {},

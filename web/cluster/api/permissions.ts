@@ -2,7 +2,7 @@
  * Polls the leading master for the user's permissions. A failed poll also shows that the cluster
  * has no leader.
  */
-import { effect, signal } from '@preact/signals';
+import { computed, effect, signal } from '@preact/signals';
 import type { Permission, UserView } from '../../../protocol/auth/user-api.ts';
 import { asApiError } from './api-error.ts';
 import { clusterNowMs, connectionEpoch, isLive, sendRequest, session } from './connection.ts';
@@ -32,6 +32,13 @@ export function hasPermission(permission: Permission, role?: string): boolean {
     user.isOperator ||
     user.grants.some((grant) => grant.right === permission && coversRole(grant.role))
   );
+}
+
+const userName = computed(() => session.value?.owner);
+
+/** Calls `forget` when the user logs out or another logs in. For state that outlives its view. */
+export function onUserChange(forget: () => void): void {
+  userName.subscribe(forget);
 }
 
 /** Returns the `denied` property of an Action that requires operator permission. */

@@ -6,6 +6,7 @@ import { asApiError } from '../api/api-error.ts';
 import { isLive } from '../api/connection.ts';
 import { leaderlessSinceMs } from '../api/permissions.ts';
 import { refreshAll } from '../api/use-request.ts';
+import { formatMessage } from './format.ts';
 
 export interface ActionProps {
   readonly label: string;
@@ -17,6 +18,8 @@ export interface ActionProps {
   readonly disabled?: boolean;
   /** A question that the user must confirm first. */
   readonly confirm?: string | undefined;
+  /** What the action applies to. A change withdraws the question. By default, the question itself. */
+  readonly subject?: string;
   readonly kind?: 'main' | 'danger';
 }
 
@@ -26,6 +29,7 @@ export function Action({
   denied,
   disabled = false,
   confirm,
+  subject = confirm,
   kind,
 }: ActionProps): VNode {
   const [stage, setStage] = useState<'ready' | 'confirming' | 'running'>('ready');
@@ -34,17 +38,22 @@ export function Action({
   const id = useId();
   const isDisconnected = !isLive.value || leaderlessSinceMs.value !== undefined;
   const isDisabled = denied !== undefined || disabled || isDisconnected || stage === 'running';
+  const askedAbout = useRef(subject);
+  const isWithdrawn = askedAbout.current !== subject || confirm === undefined || disabled;
+  const isConfirming = stage === 'confirming' && !isWithdrawn;
+  if (stage === 'confirming' && isWithdrawn) setStage('ready');
   const handleClick = async () => {
     if (isDisabled) return;
     setOutcome({});
-    if (confirm !== undefined && stage === 'ready') return setStage('confirming');
+    askedAbout.current = subject;
+    if (confirm !== undefined && !isConfirming) return setStage('confirming');
     setStage('running');
     try {
       setOutcome({ text: await run() });
     } catch (error) {
       const { definite, message } = asApiError(error);
       setOutcome({
-        text: `${definite ? 'Failed' : 'Outcome unknown'}: ${message}.`,
+        text: `${definite ? 'Failed' : 'Outcome unknown'}: ${formatMessage(message)}.`,
         isError: true,
       });
     } finally {
@@ -56,7 +65,6 @@ export function Action({
     setStage('ready');
     button.current!.focus();
   };
-  const isConfirming = stage === 'confirming';
   return html`<span class="action">
     <button
       ref=${button} type="button" class=${`button ${kind ?? ''}`} aria-disabled=${isDisabled} aria-describedby=${id}

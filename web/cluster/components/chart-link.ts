@@ -1,19 +1,19 @@
-import type { VNode } from 'preact';
-import { html } from '../../ui/html.ts';
+import { type Content, html } from '../../ui/html.ts';
 import { hasPermission } from '../api/permissions.ts';
 import { buildChartsHref } from '../navigation/route.ts';
 
-/** Links to the statecharts of the actors in `of`, such as `agent.ID`. */
+/** Links to the statecharts of the actors in `of`, such as `agent.ID`. Only operators may view them. */
 export function ChartLink({
   of,
   label = 'Statechart',
   tabIndex,
+  class: className = 'link',
 }: {
   of: readonly string[];
   label?: string;
   tabIndex?: number;
-}): VNode {
-  return hasPermission('operate')
-    ? html`<a class="link" tabindex=${tabIndex} href=${buildChartsHref(...of)}>${label}</a>`
-    : html`<span class="small" title="Operators only">${label}<span class="visually-hidden">: operators only</span></span>`;
+  class?: string;
+}): Content {
+  if (!hasPermission('operate')) return undefined;
+  return html`<a class=${className} tabindex=${tabIndex} href=${buildChartsHref(...of)}>${label}</a>`;
 }

@@ -4,6 +4,7 @@ import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
 import { UNLIMITED_SIZE } from '../../../protocol/cluster/volume-usage.ts';
 import { formatMebibytes } from '../../../protocol/core/format.ts';
 import type { TaskStats } from '../../../protocol/tasks/exec-api.ts';
+import { replaceIds } from '../../../protocol/tasks/text/abbreviate.ts';
 
 const numbers = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });
 
@@ -70,4 +71,20 @@ export function formatResources(amounts: object): string {
 export function formatGpuUsage({ gpuLoadPercent, gpuMemMiB }: NonNullable<TaskStats['used']>) {
   const load = gpuLoadPercent !== undefined && `${gpuLoadPercent}% load`;
   return [load, gpuMemMiB !== undefined && formatMebibytes(gpuMemMiB)].filter(Boolean).join(', ');
+}
+
+/** `512 B`, `1.5 MiB` */
+export function formatBytes(bytes: number): string {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  const size = bytes / 1024 ** power;
+  return `${Number(size.toFixed(size < 100 ? 1 : 0))} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+}
+
+/** Words a master's error as the pages do: without the request's field, full ids or `TASK_` states. */
+export function formatMessage(message: string): string {
+  return replaceIds(message, [])
+    .replace(/^(the (field|key) "[^"]+" is not valid|queue|resources(\.\w+)?|priority): /, '')
+    .replace(/^(Invalid input|Too (big|small)): /, '')
+    .replace(/\bTASK_([A-Z]+)\b/g, (_, state: string) => state.toLowerCase())
+    .replace(/\.$/, '');
 }

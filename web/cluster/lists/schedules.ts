@@ -42,13 +42,14 @@ function toRow(view: ScheduleView): ListRow {
   const run =
     lastRun &&
     html`<a data-row href=${buildHref('task', lastRun.taskId)}><${StateLabel} state=${lastRun.state} />, ${showTime(lastRun.dueAtMs)}</a>`;
+  const failed = view.failure?.task;
   const wasSkipped = lastSkipped !== undefined && lastSkipped.dueAtMs > (lastRun?.dueAtMs ?? 0);
   return {
     key: id,
     words: [name, state[1], service, owner],
     message: wasSkipped ? `the last run was skipped: ${lastSkipped.reason}` : undefined,
     cells: html`<td><b>${name}</b></td>
-      <td><${State} of=${state} /></td>
+      <td><${State} of=${state} />${failed && html`<a class="link" href=${buildHref('task', String(failed))}>View the failed run</a>`}</td>
       <td>${run ?? '–'}</td>
       <td class="optional">${showTime(view.lastSuccess?.atMs)}</td>
       <td class="optional">${showTime(nextAtMs)}</td>

@@ -26,7 +26,7 @@ const volumeStates: Readonly<Record<VolumeView['state'], Appearance>> = {
   free: ['ended', 'Free'],
 };
 
-const listVolumes = () =>
+export const listVolumes = () =>
   readAll<VolumeView>(async (after) => {
     const { volumes, more } = await sendRequest('volume.list', { after, limit: limits.listPage });
     return [volumes, more];
@@ -36,9 +36,9 @@ export function Volumes(): VNode {
   const result = usePolling('volumes', listVolumes);
   const problems = useRequest('cluster.overview', {}).value?.problems ?? [];
   const rows = (result.value ?? []).map((volume) => toRow(volume, problems));
-  const headers = html`<th>Name</th><th>State</th><th>Usage</th><th class="optional">Host</th>
+  const headers = html`<th>Name</th><th>State</th><th>Usage</th><th>Agent</th>
     <th class="optional">Services</th><th class="optional">Owner</th>`;
-  return html`<${ListPage} title="Volumes" result=${result} searchLabel="Name, state, host, service or owner" headers=${headers} rows=${rows}>
+  return html`<${ListPage} title="Volumes" result=${result} searchLabel="Name, state, agent, service or owner" headers=${headers} rows=${rows}>
     <p class="empty">There are no volumes yet. A volume is a directory on one host that outlives its tasks. List it under <code>volumes</code> in a service's file, or create one:</p>
     <div class="pad"><${Command} text="mesozoo volume create cache --size 1G" /></div>
   <//>`;
@@ -62,19 +62,12 @@ function toRow(volume: VolumeView, problems: readonly Problem[]): ListRow {
   );
   return {
     key: id,
-    words: [
-      formatVolumeName(volume),
-      state[1],
-      hostname,
-      getAgentName(agentId),
-      owner,
-      ...services,
-    ],
+    words: [formatVolumeName(volume), state[1], hostname, agentId, owner, ...services],
     message: isMoveActive(move) ? moveText : (problemText ?? moveText),
     cells: html`<td><b>${name}</b></td>
       <td><${State} of=${state} /></td>
       <td>${volume.state === 'lost' ? '–' : formatVolumeUsage(volume)}</td>
-      <td class="optional"><a data-row href=${buildHref('agents', agentId)}>${hostname}</a></td>
+      <td class="wraps"><a data-row href=${buildHref('agents', agentId)}>${getAgentName(agentId)}</a> <small class="wide-only">on ${hostname}</small></td>
       <td class="optional">${links.length > 0 ? links : '–'}</td>
       <td class="optional">${owner}</td>`,
   };

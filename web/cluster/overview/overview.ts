@@ -26,13 +26,9 @@ import {
   useRoles,
 } from '../roles/shares.ts';
 import { StateIcon, TaskNumber, TaskStatus } from '../tasks/states.ts';
-import {
-  type Alert,
-  getFailureAlerts,
-  getProblemAlerts,
-  getTaskRows,
-  RECENT_FAILURES_QUERY,
-} from './alerts.ts';
+import { type Alert, getProblemAlerts, getTaskRows } from './alerts.ts';
+import { loadFailureAlerts, RECENT_FAILURES_QUERY } from './failures.ts';
+import { Remedies } from './remedies.ts';
 import { ServicesPanel } from './services.ts';
 import { MetricsPanel, Summary } from './summary.ts';
 
@@ -49,21 +45,14 @@ export function OverviewPage(): VNode {
     limit: 50,
     withoutServices: true,
   });
-  // The alert of an array mentions its last failed element.
-  const arrayId = failed.value?.rows.find((row) => 'array' in row)?.taskId;
-  const element = useSearch(
-    arrayId === undefined
-      ? undefined
-      : {
-          search: `${RECENT_FAILURES_QUERY} id:${arrayId}`,
-          open: [arrayId],
-          sort: 'ended',
-          limit: 2,
-        },
+  const { current: lists } = useRef(new Map<string, string | undefined>());
+  const { value: failures = [] } = usePolling(
+    failed.value && `${failed.value.found} ${failed.value.rows[0]?.taskId}`,
+    () => loadFailureAlerts(failed.value!, lists),
+    { everyMs: 10_000 },
   );
   useKeys(rowKeys);
   const problems = overview.value ? getProblemAlerts(overview.value, clusterNowMs()) : [];
-  const failures = failed.value ? getFailureAlerts(failed.value, getTaskRows(element.value)) : [];
   const columns = Object.values(overview.value?.columns ?? {})[0];
   return html`<${Summary} overview=${overview.value} waiting=${waiting.value} hour=${failed.value} />
     <div class="columns">
@@ -112,11 +101,22 @@ function Alerts({ title, name, alerts, result }: AlertsProps): VNode {
     ${alerts.length === 0 && result.value && html`<p class="pad status-summary"><${StatusIcon} kind="done" /><span>No problems.</span></p>`}
     <ol>
       ${alerts.map(
-        ({ severity, title, text, note, sinceMs, action }) => html`<li key=${note ?? title}>
+        ({
+          severity,
+          title,
+          text,
+          note,
+          sinceMs,
+          problem,
+          action,
+        }) => html`<li key=${note ?? title}>
           <${StatusIcon} kind=${severity} label=${severity === 'fail' ? 'Critical' : 'Warning'} />
           <div><h3>${title}</h3>${text && html`<${Prose} text=${text} />`}${note && html`<small>${note}</small>`}</div>
           <small>${sinceMs && html`<${Since} atMs=${sinceMs} />`}</small>
-          ${action && html`<a class="button" data-row href=${action[1]}>${action[0]}</a>`}
+          <div class="buttons">
+            ${problem && html`<${Remedies} problem=${problem} />`}
+            ${action && html`<a class="button" data-row href=${action[1]}>${action[0]}</a>`}
+          </div>
         </li>`,
       )}
     </ol>

@@ -2,9 +2,11 @@
 import type { VNode } from 'preact';
 import type { PolicySetting, RoleView } from '../../../protocol/cluster/role-api.ts';
 import { html } from '../../ui/html.ts';
+import { ApiError, asApiError } from '../api/api-error.ts';
 import { sendRequest } from '../api/connection.ts';
 import { denyUnlessOperator } from '../api/permissions.ts';
 import { Action } from '../components/action.ts';
+import { formatMessage } from '../components/format.ts';
 import { Panel } from '../components/panel.ts';
 import { policyLabels, type RolesState } from './shares.ts';
 
@@ -47,15 +49,22 @@ export function formatSetting(role: RoleView, setting: Setting): string {
 interface ConfirmationProps {
   readonly edits: Edits;
   readonly current: RolesState;
-  /** Gets the master's warnings, or nothing if the edits were discarded. */
-  readonly onClose: (notes?: readonly string[]) => void;
+  /** Gets the outcome, or nothing if the edits were discarded. */
+  readonly onClose: (outcome?: string) => void;
 }
 
 export function Confirmation({ edits, current, onClose }: ConfirmationProps): VNode {
   const { changes, policy } = edits;
   const apply = async () => {
-    const { notes } = await sendRequest('role.apply', toRequest(edits));
-    onClose(notes);
+    const request = toRequest(edits);
+    const { notes } = await sendRequest('role.apply', request).catch((error) => {
+      const { code, message, definite, field = '' } = asApiError(error);
+      const [, index, setting] = /^roles\.(\d+)\.(\w+)/.exec(field) ?? [];
+      if (index === undefined) throw error;
+      const place = `${settingTitles[setting as Setting] ?? 'Name'} of ${request.roles[Number(index)]!.role}`;
+      throw new ApiError({ code, definite, message: `${place}: ${formatMessage(message)}` });
+    });
+    onClose(['Applied.', ...notes.map((note) => `Note: ${note}.`)].join(' '));
   };
   return html`<${Panel} title="Apply these changes?" class="confirmation">
     <ul class="pad" aria-live="polite">
@@ -70,10 +79,24 @@ export function Confirmation({ edits, current, onClose }: ConfirmationProps): VN
   <//>`;
 }
 
+export function Removal({ role, onClose }: { role: string } & Pick<ConfirmationProps, 'onClose'>) {
+  const remove = async () => {
+    await sendRequest('role.remove', { role });
+    onClose(`Removed the settings of ${role}. It stays listed while tasks or subroles use it.`);
+  };
+  return html`<${Panel} title=${`Remove the role ${role}?`} class="confirmation">
+    <p class="pad">Its weight, guarantee and limits are deleted. Its tasks and subroles remain.</p>
+    <div class="buttons pad">
+      <${Action} label="Yes, remove" kind="danger" run=${remove} />
+      <button class="button" onClick=${() => onClose()}>Cancel</button>
+    </div>
+  <//>`;
+}
+
 function describeChange({ role, setting, text }: Change, { roles }: RolesState): string {
   const existing = roles.find((one) => one.role === role);
   const former = existing ? `${formatSetting(existing, setting) || 'none'} → ` : '';
-  return `${role}: ${settingTitles[setting].toLowerCase()} ${former}${text || 'none'}`;
+  return `${role}: ${settingTitles[setting].toLowerCase()} ${former}${text.trim() || 'none'}`;
 }
 
 function formatPolicy({ policy, strict }: PolicySetting): string {
@@ -82,7 +105,8 @@ function formatPolicy({ policy, strict }: PolicySetting): string {
 
 /** Non-numeric text is passed through for the master to validate. */
 function toRequest({ changes, policy }: Edits) {
-  const valueFor = ({ setting, text }: Change) => {
+  const valueFor = ({ setting, text: typed }: Change) => {
+    const text = typed.trim();
     if (text === '' || text === 'none') return null;
     if (setting === 'revocable' && (text === 'yes' || text === 'no')) return text === 'yes';
     const isNumber = !isQuotaSetting(setting) && Number.isFinite(Number(text));

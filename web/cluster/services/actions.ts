@@ -33,7 +33,7 @@ export function ServiceAction({
     await sendRequest(`service.${endpoint}`, { name: service.name, ...key, ...body });
   };
   const isDisabled = disabled || !mayManage(service) || service.state === 'removing';
-  return html`<${Action} ...${props} run=${run} disabled=${isDisabled} />`;
+  return html`<${Action} ...${props} run=${run} subject=${JSON.stringify([service.deployment.number, body])} disabled=${isDisabled} />`;
 }
 
 export function Rollback({ service, version }: { service: ServiceStatus; version: number }): VNode {

@@ -93,7 +93,10 @@ function toRow(service: ServiceSummary): VirtualRow {
 
 export function formatReady({ ready, completed = 0, desired }: ServiceSummary): Content {
   if (completed > 0 && completed >= desired) return '–';
-  return html`${formatNumber(ready)} <small>of ${formatNumber(desired - completed)}</small>`;
+  const wanted = desired - completed;
+  // A deployment or a move starts instances before it stops others.
+  const extra = ready > wanted && `, +${formatNumber(ready - wanted)}`;
+  return html`${formatNumber(Math.min(ready, wanted))} <small title=${extra ? 'Extra instances, which will stop' : undefined}>of ${formatNumber(wanted)}${extra}</small>`;
 }
 
 function EmptyList(): VNode {

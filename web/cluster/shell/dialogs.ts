@@ -7,6 +7,7 @@ import { cycleTheme, theme } from '../../ui/theme.ts';
 import { connect, session } from '../api/connection.ts';
 import { clearLogin, getAuthorization } from '../api/credentials.ts';
 import { getActiveKeys } from '../navigation/keys.ts';
+import { buildHref, navigate } from '../navigation/route.ts';
 
 const shown = signal<'goTo' | 'help' | undefined>(undefined);
 export const dialog = {
@@ -49,6 +50,8 @@ export function Help(): VNode {
     clearLogin();
     session.value = undefined;
     dialog.show();
+    // The address may have the user's search, or the name of a file.
+    navigate(buildHref('overview'), { replace: true });
     connect();
   };
   return html`<${Dialog} label="Account, theme and keyboard shortcuts">

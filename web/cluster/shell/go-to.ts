@@ -5,8 +5,11 @@ import { useState } from 'preact/hooks';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import { html } from '../../ui/html.ts';
-import { type RequestState, useRequest } from '../api/use-request.ts';
+import { sendRequest } from '../api/connection.ts';
+import { type RequestState, usePolling, useRequest } from '../api/use-request.ts';
 import { buildHref, navigate } from '../navigation/route.ts';
+import { findNamedArrays } from '../tasks/list/use-list.ts';
+import { formatTaskName } from '../tasks/states.ts';
 import { Dialog, dialog } from './dialogs.ts';
 import { navigation } from './views.ts';
 
@@ -67,11 +70,19 @@ function useDestinations(text: string): readonly Destination[] {
     .map(([name, title]) => ({ kind: 'view', name: title, href: buildHref(name) }));
   const unlessEmpty = (body: object) => (text === '' ? undefined : body);
   const once = { everyMs: 0 };
-  const tasks = useRequest(
-    'task.search',
-    unlessEmpty({ search: text, limit: RESULTS_PER_KIND_MAX }),
-    once,
-  );
+  const findTasks = async () => {
+    const open = await findNamedArrays(text);
+    const limit = RESULTS_PER_KIND_MAX * (open.length > 0 ? 2 : 1);
+    const { rows } = await sendRequest('task.search', { search: text, open, limit });
+    // A name may contain the digits of a task's number, whose task must come first.
+    const exact =
+      /^\d+$/.test(text) && (await sendRequest('task.search', { search: `id:${text}` }));
+    const all = [...(exact ? exact.rows : []), ...rows].filter(
+      ({ taskId }) => !open.includes(taskId),
+    );
+    return { rows: [...new Map(all.map((row) => [row.taskId, row])).values()] };
+  };
+  const tasks = usePolling(text || undefined, findTasks, once);
   const agents = useRequest(
     'cluster.search',
     unlessEmpty({ search: text, limit: RESULTS_PER_KIND_MAX }),
@@ -105,7 +116,7 @@ function useDestinations(text: string): readonly Destination[] {
         ? [
             {
               kind: `task ${formatTaskNumber(row)}`,
-              name: row.name,
+              name: formatTaskName(row),
               href: buildHref('task', row.taskId),
             },
           ]

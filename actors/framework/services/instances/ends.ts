@@ -69,8 +69,6 @@ export function describeEnd(instance: Instance, task: InstanceTask, nowMs: numbe
     message: [stopReason?.message, formatOutcome(task, stopReason !== undefined)]
       .filter(Boolean)
       .join('; ')
-      // The agent's advice names the option of `submit`.
-      .replace('with --mem', 'with resources.mem')
       .slice(0, MESSAGE_MAX),
   };
 }

@@ -16,7 +16,6 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { getArrayIndices, IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
-import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import { isSender } from '#protocol/tasks/notification-senders.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import {
@@ -32,7 +31,7 @@ import { findProducers, inheritArtifacts } from '../files/files.ts';
 import type { LeaseTracker } from '../lifecycle/lease-tracker.ts';
 import type { ArrayProgress } from '../model/array-progress.ts';
 import { Condition } from '../model/condition.ts';
-import { deriveTaskId } from '../model/identity.ts';
+import { buildSuccessorKey, deriveSuccessorId } from '../model/identity.ts';
 import { applyChanges, validateChanges } from '../model/request.ts';
 import { lacksContent, type SealedPayload, type Submission } from '../model/submission.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
@@ -302,12 +301,8 @@ function resubmit(
   });
 }
 
-function buildSuccessorKey({ id, order }: Task): string {
-  return `${AUTOMATIC_KEY_PREFIX}retry-${order}-${id}`;
-}
-
 function findSuccessor(taskStore: TaskStore, task: Task): Task | undefined {
-  return taskStore.find(deriveTaskId(buildSuccessorKey(task), task.owner));
+  return taskStore.find(deriveSuccessorId(task));
 }
 
 /** Whether the task was created by an earlier delivery of the same retry request. */

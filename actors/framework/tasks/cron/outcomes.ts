@@ -64,7 +64,9 @@ export function assessSchedule(
   if (paused || (failure === undefined && nowMs <= overdueAtMs)) return [];
   const { name, owner } = parseQualifiedName(schedule.name);
   const id = `${name}@${owner}`;
-  const about = { severity: 'warning', object: `schedule/${owner}/${name}`, owner } as const;
+  const number = failure?.task ?? live?.order;
+  const tasks = number === undefined ? undefined : [String(number)];
+  const about = { severity: 'warning', object: `schedule/${owner}/${name}`, owner, tasks } as const;
   const subject = `the schedule ${name} of ${owner}`;
   const ofRun = live ? `explain ${live.order}` : `cron show ${id}`;
   const evidence = failure?.task === undefined ? ofRun : `logs ${failure.task}`;

@@ -3,6 +3,7 @@
 import type { Clock } from '#actors/ports/actor.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { HEALTH_REASON } from '#protocol/tasks/check-results.ts';
+import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import { agentLossReasons, refusalReasons, type TaskState } from '#protocol/tasks/task-states.ts';
 import { withMemoryKill } from '#protocol/tasks/text/format-result.ts';
 import type { TaskChart, TaskEventType } from '../model/chart.ts';
@@ -96,6 +97,13 @@ export function toDetails({
     killedAfterSeconds,
     memoryKill,
   };
+}
+
+/** The agent's advice names the option of `submit`, which a service does not have. */
+export function adaptAdvice({ request }: Task, details: TransitionDetails): TransitionDetails {
+  if (findServiceName(request) === undefined) return details;
+  const adapt = (text: string | undefined) => text?.replace('with --mem', 'with resources.mem');
+  return { ...details, message: adapt(details.message), memoryKill: adapt(details.memoryKill) };
 }
 
 export function toOrigin({ hostname }: { hostname: string }, status: TaskStatus): FailureOrigin {

@@ -45,7 +45,7 @@ import { LeaseTracker } from './lease-tracker.ts';
 import type { MetricsCollector } from './metrics.ts';
 import { recallRejections } from './prerequisites.ts';
 import type { ResourceRequests } from './resource-requests.ts';
-import { PAST_DEADLINE, withCause } from './statuses.ts';
+import { adaptAdvice, PAST_DEADLINE, withCause } from './statuses.ts';
 import { TimerQueue } from './timer-queue.ts';
 
 export interface LifecycleDeps {
@@ -396,7 +396,8 @@ export class TaskLifecycle implements TaskTransitions {
   }
 
   /** Appends the current state to the task's history, and publishes it. */
-  private recordState(task: Task, details: TransitionDetails): void {
+  private recordState(task: Task, reported: TransitionDetails): void {
+    const details = adaptAdvice(task, reported);
     const { state, isFinal, isActive } = task.chart;
     const attemptId = isActive || isFinal ? task.attempt?.attemptId : undefined;
     addHistory(task, {

@@ -24,6 +24,15 @@ export function deriveTaskId(idempotencyKey: string, owner: string): TaskId {
   return `key-${hash.slice(0, 16)}` as TaskId;
 }
 
+/** Returns the idempotency key of the task's first retry (actions/retry.ts). */
+export function buildSuccessorKey({ id, order }: Task): string {
+  return `${AUTOMATIC_KEY_PREFIX}retry-${order}-${id}`;
+}
+
+export function deriveSuccessorId(task: Task): TaskId {
+  return deriveTaskId(buildSuccessorKey(task), task.owner);
+}
+
 /** Generates an id from the name and 40 random bits. It must be unique, but need not be secret. */
 export function generateId(name: string, random: Pick<Random, 'next'>): TaskId {
   const suffix = Math.floor(random.next() * 2 ** 40)

@@ -16,6 +16,7 @@ import { listPrerequisites } from '../lifecycle/prerequisites.ts';
 import { formatMissingDirectory } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
 import { formatChecks } from '../model/checks.ts';
+import { deriveSuccessorId } from '../model/identity.ts';
 import { describeRequeueLimit, findRequeue } from '../model/requeues.ts';
 import { hasBorrowed } from '../model/revocable.ts';
 import { getHoldCause, getSubmittedTask, isNonRetryable, type Task } from '../model/task.ts';
@@ -36,12 +37,26 @@ type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 
 export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
   const reply = addLostInputs(deps, task, explainCurrentState(deps, task));
+  const retriedAs = task.chart.isFinal && findRetryId(deps.taskStore, task);
+  if (retriedAs) return { ...reply, retriedAs };
   const requeue = task.chart.isFinal ? undefined : findRequeue(task);
   if (requeue === undefined) return reply;
   const mayControl = mayControlTask(deps.caller, task);
   const cause = formatRequeue(mayControl ? requeue : { ...requeue, message: undefined });
   const summary = `it was requeued after attempt ${task.attempts} on ${task.attempt!.hostname}: ${cause}; ${reply.summary}`;
   return { ...reply, summary };
+}
+
+/** An element is retried by itself, or as the same index of its array's retry. */
+function findRetryId(taskStore: TaskStore, task: Task): string | undefined {
+  const own = taskStore.findIfReadable(deriveSuccessorId(task));
+  const [, arrayId, index] = /^(.+)_(\d+)$/.exec(task.id) ?? [];
+  if (own !== undefined || arrayId === undefined) return own?.id;
+  const array = taskStore.findIfReadable(arrayId as TaskId);
+  const retry = array && taskStore.findIfReadable(deriveSuccessorId(array));
+  if (retry?.array?.elements.positionOf(Number(index)) === undefined) return undefined;
+  // The retry may not have created the element yet.
+  return (taskStore.findIfReadable(`${retry.id}_${index}` as TaskId) ?? retry).id;
 }
 
 /** Tells a task that still has to fetch its inputs that an agent has evicted some of them. */

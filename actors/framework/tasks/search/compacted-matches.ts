@@ -80,7 +80,9 @@ export class CompactedMatches {
   /** Returns the period in which these tasks and their elements have ended. */
   private *findPeriod(ids: readonly string[]): Steps<SearchHints> {
     let [sinceMs, beforeMs] = [Number.POSITIVE_INFINITY, 0];
-    for (const id of ids) {
+    for (const word of ids) {
+      const number = /^(\d{1,15})(_\d+)?$/.exec(word)?.[1];
+      const id = number ? (this.taskStore.findIdByNumber(Number(number)) ?? word) : word;
       const task = this.taskStore.findIfReadable(id as TaskId);
       yield;
       if (task === undefined) continue;

@@ -1,7 +1,6 @@
 /** Turns a search query or a filter into a predicate over rows. */
 
 import {
-  type Columns,
   type HistoryQuery,
   parseQualifiedId,
   qualifyId,
@@ -13,14 +12,20 @@ import { limits } from '#protocol/core/limits.ts';
 import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { resolveStates, stateGroups } from '#protocol/tasks/task-groups.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
-import { createMatcher } from '../store/filter.ts';
-
-type Predicate = (row: Columns) => boolean;
+import { compileNamePattern, createMatcher } from '../store/filter.ts';
+import {
+  type FindInstance,
+  type Predicate,
+  parseIdPrefix,
+  parseNumbers,
+  parsePart,
+} from './references.ts';
 
 /** The user that `owner:me` refers to, and the reference time for `since:` (ms since 1970). */
 export interface QueryContext {
   readonly me: string;
   readonly nowMs: number;
+  readonly findInstance?: FindInstance;
 }
 
 export interface Query {
@@ -33,11 +38,13 @@ export interface Query {
   readonly matches: Predicate;
   /** What every match has, so that the history can skip most other records. */
   readonly hints?: SearchHints;
-  /** The values of `id:`. */
+  /** The values of `id:`, if each is an id or a number. */
   readonly ids?: readonly string[] | undefined;
   /** Matches that are counted, but not found. Unlike `matches`, it may read a task's record. */
   readonly isOmitted?: Predicate;
 }
+
+const PATTERN_LENGTH_MAX = 128;
 
 const UNITS_MS: Readonly<Record<string, number>> = {
   s: 1000,
@@ -96,16 +103,31 @@ const keys = new Map<string, (values: readonly string[], context: QueryContext) 
     },
   ],
   [
+    'name',
+    (values) => {
+      const patterns = values.map(compilePattern);
+      const matches: Predicate = ({ name }) => patterns.some((isNamed) => isNamed(name));
+      return { matches, hints: { text: getOnly(values) } };
+    },
+  ],
+  [
     'id',
     (values) => {
       const ids = new Set(values);
+      const byNumber = values.flatMap(
+        (value) =>
+          parseNumbers(value) ?? ((/^\d+_/.test(value) && parsePart(value)?.matches) || []),
+      );
       // An old task whose idempotency key has been reused is shown under its qualified id.
       const numbers = new Set(values.map((value) => parseQualifiedId(value)?.number));
       const has = (id: string, number: number) =>
         ids.has(id) || (numbers.has(number) && ids.has(qualifyId({ id, number })));
       return {
-        matches: ({ id, array, number }) => has(id, number) || has(array, number),
-        ids: values,
+        matches: (row) =>
+          has(row.id, row.number) ||
+          has(row.array, row.number) ||
+          byNumber.some((matches) => matches(row)),
+        ids: values.some((value) => /^\d+(-\d{1,9}$|_\[)/.test(value)) ? undefined : values,
       };
     },
   ],
@@ -120,8 +142,9 @@ export function parseQuery(text: string, context: QueryContext): Query {
   const conditions: Condition[] = [];
   for (const term of terms) {
     const colon = term.indexOf(':');
-    if (colon < 0) {
-      conditions.push(matchText(term));
+    // A range of elements may have a step: `sweep_[0-100:10]`.
+    if (colon < 0 || parsePart(term) !== undefined) {
+      conditions.push(matchText(term, context));
       continue;
     }
     const key = term.slice(0, colon).toLowerCase();
@@ -187,22 +210,29 @@ function isInRole(queue: string, role: string): boolean {
   return queue.startsWith(role) && (queue.length === role.length || queue[role.length] === '/');
 }
 
-/**
- * Matches a name substring (`*` is a wildcard), a task number or a complete id. Partial ids would
- * match unrelated tasks by chance.
- */
-function matchText(term: string): Condition {
-  const pieces = term
-    .toLowerCase()
-    .split('*')
-    .filter((piece) => piece !== '');
+/** Matches a name substring (`*` and `?` are wildcards), or the tasks that a command would select. */
+function matchText(term: string, { findInstance }: QueryContext): Condition {
+  const text = term.toLowerCase();
+  const pieces = text.split('*').filter((piece) => piece !== '');
+  const isNamed = text.includes('?')
+    ? compilePattern(`*${text}*`)
+    : (name: string) => hasInOrder(name, pieces);
   const number = /^\d+$/.test(term) ? Number(term) : undefined;
+  const part = parsePart(term, findInstance);
+  const reference = part?.matches ?? parseIdPrefix(term);
   const matches: Predicate = (row) =>
     row.number === number ||
     row.id === term ||
     row.array === term ||
-    hasInOrder(row.name.toLowerCase(), pieces);
-  return { matches, hints: { text: term } };
+    isNamed(row.name.toLowerCase()) ||
+    reference?.(row) === true;
+  return { matches, hints: { text: part?.base ?? term } };
+}
+
+function compilePattern(pattern: string): (name: string) => boolean {
+  if (pattern.length > PATTERN_LENGTH_MAX)
+    throw createQueryError(`A name or pattern has at most ${PATTERN_LENGTH_MAX} characters.`);
+  return compileNamePattern(pattern);
 }
 
 function hasInOrder(name: string, pieces: readonly string[]): boolean {

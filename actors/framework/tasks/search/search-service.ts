@@ -15,6 +15,7 @@ import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { listRolePath } from '#protocol/resources/role-names.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { SearchReply, SearchRequest } from '#protocol/tasks/task-search.ts';
+import { getInstanceIndex } from '#protocol/tasks/text/task-label.ts';
 import { generateId } from '../model/identity.ts';
 import { HistoryIndex } from './history-index.ts';
 import { LiveIndex } from './live-index.ts';
@@ -93,7 +94,11 @@ export class SearchService {
   }
 
   parse(terms: string, me: string): Query {
-    return parseQuery(terms, { me, nowMs: this.deps.clock.wallMs() });
+    const findInstance = (id: string) => {
+      const request = this.deps.taskStore.get(id as TaskId)?.request;
+      return request && getInstanceIndex(request);
+    };
+    return parseQuery(terms, { me, nowMs: this.deps.clock.wallMs(), findInstance });
   }
 
   private isOfService(row: Columns): boolean {

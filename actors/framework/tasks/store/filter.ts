@@ -60,7 +60,7 @@ export function createMatcher(query: HistoryQuery): (task: Columns) => boolean {
 }
 
 /** Compiles a glob pattern: `*` matches any characters, `?` exactly one. */
-function compileNamePattern(pattern: string): (name: string) => boolean {
+export function compileNamePattern(pattern: string): (name: string) => boolean {
   if (!/[*?]/.test(pattern)) return (name) => name === pattern;
   const escaped = pattern.replace(/[\\^$.|+()[\]{}]/g, '\\$&');
   return compileMatcher(escaped.replaceAll('*', '.*').replaceAll('?', '.'));

@@ -12,7 +12,7 @@ import type {
 } from '#protocol/cluster/overview-api.ts';
 import { agentStates } from '#protocol/cluster/overview-api.ts';
 import type { Amounts } from '#protocol/cluster/role-api.ts';
-import type { AgentId } from '#protocol/core/ids.ts';
+import { type AgentId, getAgentName } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import {
   add,
@@ -72,8 +72,11 @@ export class AgentRowCache {
     };
   }
 
+  /** Also takes an agent's name, which the agents that it has replaced may share. */
   private findById(id: AgentId): readonly AgentRow[] {
-    return this.deps.agentController.ids().has(id) ? [this.buildRow(id)] : [];
+    const ids = this.deps.agentController.ids();
+    const found = ids.has(id) ? [id] : [...ids].filter((one) => getAgentName(one) === id);
+    return found.map((one) => this.buildRow(one));
   }
 
   private buildRow(id: AgentId): AgentRow {

@@ -13,7 +13,7 @@ import { sendRequest } from '../../api/connection.ts';
 import { usePolling } from '../../api/use-request.ts';
 import { Action } from '../../components/action.ts';
 import { Command } from '../../components/command.ts';
-import { formatNumber, pluralize } from '../../components/format.ts';
+import { formatMessage, formatNumber, pluralize } from '../../components/format.ts';
 import { newIdempotencyKey } from '../idempotency.ts';
 
 type Reply = TaskReplies['bulk'];
@@ -37,10 +37,35 @@ const BULK_OPTIONS = { timeoutMs: 60_000 };
 /** As in the CLI, an action on more tasks needs confirmation. A kill always does. */
 const UNCONFIRMED_MAX = 10;
 
-async function countAll(search: string): Promise<{ found: number; replies: readonly Reply[] }> {
+const NOTHING: Reply = { count: 0, taskIds: [] };
+
+export function formatBulkReply({ count, skipped }: Reply, done: string): string {
+  const rest =
+    skipped && `; ${formatNumber(skipped.count)} skipped: ${formatMessage(skipped.reason)}`;
+  return `${formatNumber(count)} ${done}${rest ?? ''}.`;
+}
+
+function addReplies(a: Reply, b: Reply): Reply {
+  const first = a.skipped ?? b.skipped;
+  const skipped = first && { ...first, count: (a.skipped?.count ?? 0) + (b.skipped?.count ?? 0) };
+  const sparedServices = [a, b].flatMap((one) => one.sparedServices ?? []);
+  return { count: a.count + b.count, taskIds: [], sparedServices, ...(skipped && { skipped }) };
+}
+
+async function countAll(searches: readonly string[]) {
+  const total = { found: 0, replies: actions.map(() => NOTHING) };
+  for (const search of searches) {
+    const { found, replies } = await countMatches(search);
+    total.found += found;
+    total.replies = total.replies.map((sum, at) => addReplies(sum, replies[at]!));
+  }
+  return total;
+}
+
+async function countMatches(search: string): Promise<{ found: number; replies: readonly Reply[] }> {
   const { found, counts } = await sendRequest('task.search', { search, limit: 0 });
   const dryRun = async ({ name, of }: TaskAction): Promise<Reply> => {
-    if (of.every((group) => counts[group] === 0)) return { count: 0, taskIds: [] };
+    if (of.every((group) => counts[group] === 0)) return NOTHING;
     try {
       return await sendRequest('task.bulk', { do: name, search, dryRun: true });
     } catch (error) {
@@ -54,8 +79,17 @@ async function countAll(search: string): Promise<{ found: number; replies: reado
   return { found, replies: await Promise.all(actions.map(dryRun)) };
 }
 
-export function BulkActions({ search, clear }: { search: string; clear: () => void }): VNode {
-  const { value, isStale, error } = usePolling(search, () => countAll(search), { everyMs: 3_000 });
+export interface BulkActionsProps {
+  /** Together they match the selection, the oldest tasks first. */
+  readonly searches: readonly string[];
+  readonly clear: () => void;
+}
+
+export function BulkActions({ searches, clear }: BulkActionsProps): VNode {
+  const subject = searches.join('\n');
+  const { value, isStale, error } = usePolling(subject, () => countAll(searches), {
+    everyMs: 3_000,
+  });
   const [hovered, setHovered] = useState<TaskAction>();
   // A button stays when its count drops to zero, so its outcome remains visible and the other
   // buttons do not move.
@@ -66,16 +100,21 @@ export function BulkActions({ search, clear }: { search: string; clear: () => vo
     for (const action of actions)
       if (getReply(action).count > 0 || getReply(action).skipped) shown.add(action);
   const run = async ({ name, done }: TaskAction) => {
-    // The key changes only after a reply. If one is lost, another click retries no task twice.
-    const idempotencyKey = name === 'retry' ? key.current : undefined;
-    const reply = await sendRequest(
-      'task.bulk',
-      { do: name, search, idempotencyKey },
-      BULK_OPTIONS,
-    );
-    key.current = newIdempotencyKey();
-    const { skipped } = reply;
-    return `${formatNumber(reply.count)} ${done}${skipped ? `; ${formatNumber(skipped.count)} skipped: ${skipped.reason}` : ''}.`;
+    let total = NOTHING;
+    // As within one request, a dependent is killed before its dependency, and retried after it.
+    for (const search of name === 'kill' ? searches.toReversed() : searches) {
+      // The key changes only after a reply. If one is lost, another click retries no task twice.
+      const idempotencyKey = name === 'retry' ? key.current : undefined;
+      try {
+        const request = { do: name, search, idempotencyKey };
+        total = addReplies(total, await sendRequest('task.bulk', request, BULK_OPTIONS));
+      } catch (error) {
+        if (total.count === 0) throw error;
+        return `Only ${formatNumber(total.count)} ${done}, then: ${asApiError(error).message}.`;
+      }
+      key.current = newIdempotencyKey();
+    }
+    return formatBulkReply(total, done);
   };
   const buttons = [...shown].map((action) => {
     const { count: affected, skipped } = getReply(action);
@@ -87,13 +126,14 @@ export function BulkActions({ search, clear }: { search: string; clear: () => vo
       disabled=${isStale || affected === 0}
       denied=${affected === 0 ? skipped?.reason : undefined}
       confirm=${needsConfirmation ? `${action.label} ${pluralize(affected, 'task')}?` : undefined}
+      subject=${subject}
       run=${() => run(action)}
     /></span>`;
   });
   const spared = [...new Set(value?.replies.flatMap((reply) => reply.sparedServices ?? []))];
   const commandAction = hovered ?? [...shown][0];
   return html`<div class="bulk-actions" role="group" aria-label="Actions on the selected tasks">
-    <b>${value === undefined ? 'Counting …' : `${formatNumber(value.found)} selected`}</b>
+    <b>${value === undefined || isStale ? 'Counting …' : `${formatNumber(value.found)} selected`}</b>
     <button type="button" class="link" onClick=${clear}>Clear</button>
     ${buttons}
     ${spared.length > 0 && html`<small>Services are left alone: ${spared.join(', ')}.</small>`}
@@ -103,6 +143,6 @@ export function BulkActions({ search, clear }: { search: string; clear: () => vo
       shown.size + spared.length === 0 &&
       html`<small>No action applies. To retry finished tasks, search for state:finished.</small>`
     }
-    ${commandAction && html`<${Command} text=${`mesozoo ${commandAction.name} --search ${quoteShellWordIfNeeded(search)}`} />`}
+    ${commandAction && searches.length === 1 && html`<${Command} text=${`mesozoo ${commandAction.name} --search ${quoteShellWordIfNeeded(subject)}`} />`}
   </div>`;
 }

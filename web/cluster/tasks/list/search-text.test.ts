@@ -4,7 +4,7 @@ import {
   getStateGroups,
   toggleGroup,
   toggleTerm,
-  toSelectionQuery,
+  toSelectionQueries,
 } from './search-text.ts';
 
 test.each([
@@ -30,8 +30,13 @@ test('a known key is not sent until its value is typed', () => {
   expect(dropIncompleteTerm('train colour:')).toBe('train colour:');
 });
 
-test('a selection always narrows the search', () => {
-  expect(toSelectionQuery('state:failed', new Set(['a', 'b']))).toBe('state:failed id:a,b');
-  expect(toSelectionQuery('state:failed', 'all')).toBe('state:failed');
-  expect(toSelectionQuery('', 'all')).toBe('*');
+test('a selection always narrows the search, and has each task once', () => {
+  const rows = new Map([
+    ['b', { number: 2 }],
+    ['b_1', { number: 2, arrayId: 'b' }],
+    ['a', { number: 1 }],
+  ]);
+  expect(toSelectionQueries('state:failed', rows)).toEqual(['state:failed id:a,b']);
+  expect(toSelectionQueries('', { upTo: 9 })).toEqual(['id:1-9']);
+  expect(toSelectionQueries('', new Map())).toEqual([]);
 });

@@ -7,6 +7,7 @@ import {
   type StateGroup,
   stateGroups,
 } from '../../../../protocol/tasks/task-groups.ts';
+import type { TaskRow } from '../../../../protocol/tasks/task-search.ts';
 
 const STATE_TERM = /^state:/i;
 
@@ -46,9 +47,9 @@ export function toggleTerm(text: string, term: string): string {
  * `role:`.
  */
 export function dropIncompleteTerm(text: string): string {
-  return splitTerms(text.replace(/(^|\s)(state|role|owner|agent|since|before|id):$/i, '')).join(
-    ' ',
-  );
+  return splitTerms(
+    text.replace(/(^|\s)(state|role|owner|agent|since|before|name|id):$/i, ''),
+  ).join(' ');
 }
 
 /** Returns the search for the matches that ended at least `ageMs` ago. It may repeat a few later ones. */
@@ -57,13 +58,30 @@ export function toOlderQuery(text: string, ageMs: number): string {
   return [...others, `before:${Math.max(0, Math.floor(ageMs / 1000))}s`].join(' ');
 }
 
-/** All matches, or a set of task ids. */
-export type TaskSelection = 'all' | ReadonlySet<string>;
-
 /**
- * Returns the query that matches the selection. It is never empty, because bulk commands reject an
- * empty search.
+ * Single rows by their ids, or all matches up to a task number, which leaves out the tasks that are
+ * submitted after the user has chosen.
  */
-export function toSelectionQuery(text: string, selection: TaskSelection): string {
-  return selection === 'all' ? text || '*' : `${text} id:${[...selection].join()}`.trim();
+export type TaskSelection =
+  | ReadonlyMap<string, Pick<TaskRow, 'number' | 'arrayId'>>
+  | { readonly upTo: number };
+
+/** Within the master's limits for one search, also with the longest ids. */
+const IDS_PER_QUERY = 300;
+
+/** Returns the searches that together match the selection, each task once, the oldest first. */
+export function toSelectionQueries(text: string, selection: TaskSelection): readonly string[] {
+  if ('upTo' in selection) return [`${text} id:1-${selection.upTo}`.trim()];
+  const ids = [...selection]
+    .filter(([, { arrayId = '' }]) => !selection.has(arrayId))
+    .sort(([, a], [, b]) => a.number - b.number)
+    .map(([taskId]) => taskId);
+  return Array.from({ length: Math.ceil(ids.length / IDS_PER_QUERY) }, (_, at) =>
+    `${text} id:${ids.slice(at * IDS_PER_QUERY, (at + 1) * IDS_PER_QUERY).join()}`.trim(),
+  );
+}
+
+/** Whether a term names elements of an array, such as `8_17`, `id:8_17` or `sweep_[1-5]`. */
+export function namesElements(text: string): boolean {
+  return /_(\d+|\[.*\])(,|\s|$)/.test(text);
 }

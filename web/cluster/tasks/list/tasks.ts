@@ -7,31 +7,29 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { TaskRow } from '../../../../protocol/tasks/task-search.ts';
 import { html } from '../../../ui/html.ts';
 import { useVisibleRange } from '../../../ui/virtual-list.ts';
+import { onUserChange } from '../../api/permissions.ts';
 import { useKeys } from '../../navigation/keys.ts';
 import { buildHref, navigate, route, setQuery } from '../../navigation/route.ts';
 import { ApplicationHeader } from '../application.ts';
 import { BulkActions } from './bulk-actions.ts';
 import { getRowId, HeaderRow, Row, type RowHandlers, sorts } from './rows.ts';
 import { EmptyList, SearchBar } from './search-bar.ts';
-import {
-  dropIncompleteTerm,
-  hasTerm,
-  type TaskSelection,
-  toSelectionQuery,
-} from './search-text.ts';
+import { dropIncompleteTerm, hasTerm, toSelectionQueries } from './search-text.ts';
 import { type ListQuery, useList } from './use-list.ts';
+import { useSelection } from './use-selection.ts';
 
 /** These three must match styles/tasks.css. */
 const HEAD_PX = 32;
 const ROW_PX = { wide: 32, narrow: 56 };
 const narrow = matchMedia('(max-width: 720px)');
-/** Limits of the master's search endpoint. */
+/** The limit of the master's search endpoint. */
 const OPEN_MAX = 50;
-const SELECTED_MAX = 300;
-const NONE: TaskSelection = new Set();
 
 /** The list position when the user opened a task, so that Back restores it. */
 let savedPosition = { list: '', scrollTop: 0, cursor: 0, rowCount: 0 };
+onUserChange(() => {
+  savedPosition = { ...savedPosition, list: '' };
+});
 
 export function Tasks(): VNode {
   const { q: text = '', sort, reverse, open = '' } = route.value.query;
@@ -49,21 +47,19 @@ export function Tasks(): VNode {
   const grid = useRef<HTMLDivElement>(null);
   const rowPx = useRowHeight();
   const [requestedCursor, setCursor] = useState(start?.cursor ?? 0);
-  // A selection belongs to one search: with other terms it would match different tasks.
-  const [stored, setStored] = useState<{ search: string; selection: TaskSelection }>();
-  const selection = stored?.search === listQuery.search ? stored.selection : NONE;
-  const setSelection = (next: TaskSelection) =>
-    setStored({ search: listQuery.search, selection: next });
-  const hasSelection = selection === 'all' || selection.size > 0;
 
   const visible = useVisibleRange(grid, rowPx, Number.POSITIVE_INFINITY);
   // Rows must not move while the user points at them, has selected some, or has scrolled down. The
   // list then keeps its order until the user asks for the new tasks.
-  const mayReorder = () =>
+  const mayReorder = (): boolean =>
     !hasSelection &&
     grid.current?.scrollTop === 0 &&
     !grid.current.matches(':hover, :focus-within');
   const { value: page, error, renew } = useList(listQuery, visible, mayReorder);
+  const selector = useSelection(listQuery, page);
+  const { selection, notice, has: isSelected, toggleAll: selectAll, clear } = selector;
+  const searches = toSelectionQueries(listQuery.search, selection);
+  const hasSelection = searches.length > 0 || notice !== undefined;
   const rowCount = page?.rowCount ?? start?.rowCount ?? 0;
   const cursor = Math.max(0, Math.min(requestedCursor, rowCount - 1));
   const rowAt = (index: number) => page?.rows[index - page.offset];
@@ -78,7 +74,6 @@ export function Tasks(): VNode {
     const isBack = savedPosition.list === list && start === savedPosition;
     grid.current!.scrollTop = isBack ? savedPosition.scrollTop : 0;
     if (!isBack) setCursor(0);
-    if (stored?.search !== listQuery.search) setStored(undefined);
   }, [list]);
   // Runs after every render, which includes scrolling.
   useLayoutEffect(() => {
@@ -93,21 +88,10 @@ export function Tasks(): VNode {
     element.focus();
     setCursor(to);
   };
-  const isSelected = (id: string | undefined) => selection === 'all' || selection.has(id ?? '');
-  /** Sets a range of rows to the new selection state of the row at `to`. */
   const select = (from: number, to: number) => {
-    if (selection === 'all') return;
-    const next = new Set(selection);
-    const isAdded = !isSelected(taskAt(to)?.taskId);
-    for (let index = Math.min(from, to); index <= Math.max(from, to); index++) {
-      const id = taskAt(index)?.taskId;
-      if (id !== undefined && !isAdded) next.delete(id);
-      else if (id !== undefined && next.size < SELECTED_MAX) next.add(id);
-    }
-    setSelection(next);
+    selector.toggleRange(from, to);
     setCursor(to);
   };
-  const selectAll = () => setSelection(selection === 'all' ? NONE : 'all');
   const setOpen = (row: TaskRow | undefined, isOpen: boolean) => {
     const id = row?.array === undefined ? row?.arrayId : row.taskId;
     if (id === undefined) return;
@@ -129,7 +113,7 @@ export function Tasks(): VNode {
     k: ['Previous row', step(-1)],
     x: ['Select this row', () => select(cursor, cursor)],
     a: ['Select all matches', selectAll],
-    Escape: ['Clear the selection', () => setSelection(NONE)],
+    Escape: ['Clear the selection', clear],
     Enter: ['Open this task', openTask],
     ArrowRight: ['Expand an array', () => setOpen(taskAt(cursor), true)],
     ArrowLeft: ['Collapse an array', close],
@@ -175,13 +159,17 @@ export function Tasks(): VNode {
       <div ref=${grid} class="task-grid" role="treegrid" tabindex="0" aria-label="Tasks" aria-multiselectable="true"
         aria-rowcount=${rowCount + 1} aria-busy=${page?.search !== listQuery.search} onKeyDown=${onKeyDown}
         aria-activedescendant=${cursor >= first && cursor < end ? getRowId(cursor) : undefined}>
-        <${HeaderRow} listQuery=${listQuery} isAllSelected=${selection === 'all'} selectAll=${selectAll} />
+        <${HeaderRow} listQuery=${listQuery} isAllSelected=${'upTo' in selection} selectAll=${selectAll} />
         <div role="rowgroup" style=${{ height: `${rowCount * rowPx}px`, paddingTop: `${first * rowPx}px` }}>
           ${rows}
         </div>
       </div>
       ${isEmpty && html`<${EmptyList} text=${text} page=${page} error=${error} />`}
-      ${hasSelection && html`<${BulkActions} search=${toSelectionQuery(listQuery.search, selection)} clear=${() => setSelection(NONE)} />`}
+      ${
+        notice === undefined
+          ? hasSelection && html`<${BulkActions} searches=${searches} clear=${clear} />`
+          : html`<p class="bulk-actions" role="status">${notice}</p>`
+      }
     </section>
   </div>`;
 }

@@ -3,10 +3,12 @@
  * renewed.
  */
 import { useRef } from 'preact/hooks';
+import { limits } from '../../../../protocol/core/limits.ts';
 import type { SearchReply, SearchRequest } from '../../../../protocol/tasks/task-search.ts';
 import type { VisibleRange } from '../../../ui/virtual-list.ts';
 import { sendRequest } from '../../api/connection.ts';
 import { type RequestState, usePolling } from '../../api/use-request.ts';
+import { namesElements } from './search-text.ts';
 
 export type ListQuery = Pick<SearchRequest, 'search' | 'sort' | 'reverse' | 'open'>;
 export type ListRow = SearchReply['rows'][number];
@@ -40,14 +42,18 @@ export function useList(
   const { current: state } = useRef<{
     listId?: string | undefined;
     renew: boolean;
+    named?: { search: string; arrays: readonly string[] };
     inFlight?: Promise<unknown>;
     next?: Promise<ListPage> | undefined;
   }>({ renew: false });
 
   const fetchPage = async (): Promise<ListPage> => {
     const { listId, renew } = state;
-    const { current } = latest;
+    const current = { ...latest.current };
     state.renew = false;
+    if (state.named?.search !== current.search)
+      state.named = { search: current.search, arrays: await findNamedArrays(current.search) };
+    current.open = [...new Set([...state.named.arrays, ...current.open])].slice(-limits.openArrays);
     const reply = await sendRequest('task.search', { ...current, listId, renew });
     state.listId = reply.listId;
     state.renew ||= reply.changed !== undefined && (reply.rowCount === 0 || mayReorder());
@@ -70,4 +76,11 @@ export function useList(
     result.refresh();
   };
   return { ...result, renew };
+}
+
+/** Returns the arrays to expand, so that the elements that the search names get rows. */
+export async function findNamedArrays(search: string): Promise<string[]> {
+  if (!namesElements(search)) return [];
+  const { rows } = await sendRequest('task.search', { search, limit: limits.openArrays });
+  return rows.filter((row) => 'array' in row).map(({ taskId }) => taskId);
 }

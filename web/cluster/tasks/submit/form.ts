@@ -14,6 +14,7 @@ import {
   SIZE_EXPECTED,
   TIME_EXPECTED,
 } from '../../../../protocol/tasks/text/parse-values.ts';
+import { formatMessage } from '../../components/format.ts';
 import { formatArray, formatRules, formatSeconds, formatSize } from '../copy-as-command.ts';
 
 export interface Field {
@@ -210,7 +211,7 @@ export function toFieldError({
   field?: string | undefined;
 }): Texts | undefined {
   // The form shows the text beside the field, so it need not name the field again.
-  const detail = message.replace(/^the (field|key) "[^"]+" is not valid: /, '');
+  const detail = formatMessage(message);
   const path = named ?? pathsByCode[code];
   const field = fields.findLast((one) => `${path}.`.startsWith(`${one.path}.`));
   return field && { [field.path]: detail };

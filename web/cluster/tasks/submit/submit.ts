@@ -6,6 +6,7 @@ import type { PlanReply } from '../../../../protocol/tasks/task-views.ts';
 import { type Content, html } from '../../../ui/html.ts';
 import { type ApiError, asApiError } from '../../api/api-error.ts';
 import { sendRequest, session } from '../../api/connection.ts';
+import { onUserChange } from '../../api/permissions.ts';
 import { type RequestState, useRequest } from '../../api/use-request.ts';
 import { Action } from '../../components/action.ts';
 import { Command } from '../../components/command.ts';
@@ -32,6 +33,9 @@ const TYPING_MS = 250;
  * browser history.
  */
 const draft = signal<Texts>({});
+onUserChange(() => {
+  draft.value = {};
+});
 
 export function Submit(): VNode {
   const texts = draft.value;

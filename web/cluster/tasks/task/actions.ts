@@ -2,6 +2,7 @@
 
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
+import { findServiceName } from '../../../../protocol/tasks/service-tasks.ts';
 import { groupOfState } from '../../../../protocol/tasks/task-groups.ts';
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
@@ -9,30 +10,49 @@ import { formatTaskLabel, formatTaskNumber } from '../../../../protocol/tasks/te
 import { html } from '../../../ui/html.ts';
 import { sendRequest } from '../../api/connection.ts';
 import { Action } from '../../components/action.ts';
+import { ChartLink } from '../../components/chart-link.ts';
 import { Command } from '../../components/command.ts';
 import { formatNumber } from '../../components/format.ts';
-import { buildChartsHref, buildHref, navigate } from '../../navigation/route.ts';
+import { buildHref, navigate } from '../../navigation/route.ts';
 import { newIdempotencyKey } from '../idempotency.ts';
 
-const labels = { retry: 'Retry', hold: 'Hold', release: 'Release', kill: 'Kill' };
+const labels = {
+  retry: 'Retry',
+  hold: 'Hold',
+  release: 'Release',
+  requeue: 'Requeue',
+  kill: 'Kill',
+};
 type TaskAction = keyof typeof labels;
 
 export interface TaskActionsProps {
   readonly task: TaskView;
   readonly isHeld: boolean;
+  readonly retriedAs: string | undefined;
   /** If the user lacks permission: who has it. */
   readonly denied: string | undefined;
 }
 
-export function TaskActions({ task, isHeld, denied }: TaskActionsProps): VNode {
+export function TaskActions({ task, isHeld, retriedAs, denied }: TaskActionsProps): VNode {
   const { taskId, array } = task;
   const [hovered, setHovered] = useState<TaskAction>();
   const key = useRef(newIdempotencyKey());
   const actions = getActions(task, isHeld);
   const run = async (action: TaskAction) => {
+    if (action === 'retry' && retriedAs === undefined) {
+      // The page of an ended task is not polled, so it may not know of a retry from elsewhere.
+      const now = await sendRequest('task.explain', { taskId });
+      if (now.retriedAs !== undefined) return 'Not retried: it has been retried meanwhile.';
+    }
     const more = action === 'retry' && { idempotencyKey: key.current };
     const reply = await sendRequest(`task.${action}`, { taskId, ...more });
     if (action === 'retry') navigate(buildHref('task', reply.taskId));
+    return undefined;
+  };
+  const questions: Partial<Record<TaskAction, string | undefined>> = {
+    kill: `Kill task ${formatTaskLabel(task)}?`,
+    requeue: 'If it still runs on its host, it will run twice.',
+    retry: retriedAs && 'It has been retried already. Run it once more?',
   };
   const buttons = actions.map((action) => {
     const onHover = () => setHovered(action);
@@ -46,15 +66,16 @@ export function TaskActions({ task, isHeld, denied }: TaskActionsProps): VNode {
       label=${affected === undefined ? labels[action] : `${labels[action]}: ${formatNumber(affected)}`}
       kind=${action === 'kill' ? 'danger' : undefined}
       disabled=${denied !== undefined}
-      confirm=${action === 'kill' ? `Kill task ${formatTaskLabel(task)}?` : undefined}
+      confirm=${questions[action]}
       run=${() => run(action)}
     /></span>`;
   });
   const commandAction = actions.find((action) => action === hovered) ?? actions[0];
   return html`<div class="task-actions">
     <div class="buttons" role="group" aria-label="Task actions">
+      ${retriedAs && html`<a class="button main" href=${buildHref('task', retriedAs)}>View its retry</a>`}
       ${buttons}
-      <a class="button" href=${buildChartsHref(`task.${taskId}`)}>Statechart</a>
+      <${ChartLink} class="button" of=${[`task.${taskId}`]} />
     </div>
     ${
       commandAction !== undefined &&
@@ -65,7 +86,11 @@ export function TaskActions({ task, isHeld, denied }: TaskActionsProps): VNode {
   </div>`;
 }
 
-function getActions({ state, array }: TaskView, isHeld: boolean): readonly TaskAction[] {
+function getActions({ state, array, request }: TaskView, isHeld: boolean): readonly TaskAction[] {
+  // A service alone decides how often its program runs.
+  if (findServiceName(request) !== undefined && isFinal(state)) return [];
+  if (state === 'TASK_UNREACHABLE' && request.requeue !== false && !findServiceName(request))
+    return ['requeue', 'kill'];
   if (isFinal(state)) return array?.unsuccessful === 0 ? [] : ['retry'];
   const waits = array === undefined ? groupOfState[state] === 'waiting' : array.waiting > 0;
   return waits ? [isHeld ? 'release' : 'hold', 'kill'] : ['kill'];

@@ -14,18 +14,21 @@ import type {
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
 import { formatTaskNumber } from '../../../../protocol/tasks/text/task-label.ts';
-import { sandboxPath } from '../../../model/relay-protocol.ts';
+import { type DownloadRequest, sandboxPath } from '../../../model/relay-protocol.ts';
 import { type Content, html } from '../../../ui/html.ts';
 import { sendRequest } from '../../api/connection.ts';
 import { usePolling } from '../../api/use-request.ts';
-import { formatNumber } from '../../components/format.ts';
+import { DownloadButton } from '../../components/download-button.ts';
+import { formatBytes, formatNumber } from '../../components/format.ts';
 import { Panel } from '../../components/panel.ts';
 import { Clock } from '../../components/time.ts';
 import { buildHref, route } from '../../navigation/route.ts';
-import { concatBytes, decodeData, formatBytes, type Read, readChunks } from './chunks.ts';
-import { DownloadButton } from './download.ts';
+import { concatBytes, decodeData, type Read } from './ranges.ts';
+import { readAll } from './read-all.ts';
+import { TerminalText } from './terminal-text.ts';
 
 const LIST_MS = 5_000;
+const CHANGE_MS = 2_000;
 const INITIAL_ENTRIES = 100;
 /**
  * A grant is the master's permission to read this task's files from its agent. We reuse one for
@@ -48,14 +51,12 @@ const imageTypes = new Map([
 export interface Directory {
   list(path: string): Promise<FileReplies['list']>;
   reader(path: string): Read;
-  /** Returns the CLI command that downloads the file. */
-  command(path: string): string;
+  source(path: string): DownloadRequest;
 }
 
 /** Returns a new object for each attempt. */
 export function useDirectory(task: TaskView, rank: number): Directory {
   const { taskId, attempts } = task;
-  const reference = formatTaskNumber(task);
   return useMemo(() => {
     let granted: { access: FileAccess; atMs: number } | undefined;
     const requestFromAgent = async <Body extends FileRequestBody>(body: Body) => {
@@ -72,8 +73,7 @@ export function useDirectory(task: TaskView, rank: number): Directory {
         const reply = await requestFromAgent({ do: 'read', path, offset, length });
         return { offset, size: reply.size, bytes: decodeData(reply) };
       },
-      command: (path) =>
-        `mesozoo cp ${rank > 0 ? `--rank ${rank} ` : ''}${quoteShellWordIfNeeded(`${reference}:${path}`)} .`,
+      source: (path) => ({ taskId, rank, path, name: path.split('/').at(-1)! }),
     };
   }, [taskId, attempts, rank]);
 }
@@ -102,7 +102,7 @@ export function Files({ task, directory }: { task: TaskView; directory: Director
       <td class="right"><${Clock} atMs=${modifiedAtMs} /></td>
       <td class="right">${
         kind === 'file' &&
-        html`<${DownloadButton} class="link" name=${name} read=${directory.reader(whole)} command=${directory.command(whole)} />`
+        html`<${DownloadButton} class="link" source=${directory.source(whole)} />`
       }</td>
     </tr>`;
   };
@@ -128,10 +128,27 @@ export function Files({ task, directory }: { task: TaskView; directory: Director
   <//>`;
 }
 
-export function FileViewer({ directory, path }: { directory: Directory; path: string }): VNode {
-  const read = directory.reader(path);
-  const result = usePolling(path, () => loadContent(path, read), { everyMs: 0 });
-  const side = html`<${DownloadButton} class="button" name=${path.split('/').at(-1)} read=${read} command=${directory.command(path)} />
+export interface FileViewerProps {
+  readonly task: TaskView;
+  readonly directory: Directory;
+  readonly path: string;
+}
+
+/** Loads the file again whenever the running task has changed it. */
+export function FileViewer({ task, directory, path }: FileViewerProps): VNode {
+  const shown = useRef<{ version: string; content: Content }>(undefined);
+  const load = async () => {
+    const { bytes, modifiedAtMs, inode } = (await directory.list(path)).entry;
+    const version = `${inode} ${bytes} ${modifiedAtMs}`;
+    if (shown.current?.version !== version)
+      shown.current = { version, content: await loadContent(directory, path, bytes) };
+    return shown.current.content;
+  };
+  const hasEnded = isFinal(task.state);
+  const result = usePolling(`${task.attempts} ${hasEnded}`, load, {
+    everyMs: hasEnded ? 0 : CHANGE_MS,
+  });
+  const side = html`<${DownloadButton} class="button" source=${directory.source(path)} />
     <a class="button" href=${buildHrefWith({ file: '' })}>Close</a>`;
   const scrollIntoView = useRef((element: HTMLElement | null) =>
     element?.scrollIntoView({ block: 'nearest' }),
@@ -141,30 +158,26 @@ export function FileViewer({ directory, path }: { directory: Directory; path: st
   </div>`;
 }
 
-async function loadContent(path: string, read: Read): Promise<Content> {
+async function loadContent(directory: Directory, path: string, size: number): Promise<Content> {
   const extension = path.split('.').at(-1)!.toLowerCase();
   const type = imageTypes.get(extension);
   const isPage = extension === 'html' || extension === 'htm';
-  const { size } = await read(0, 1);
   const isWhole = isPage || type !== undefined;
   const renderNotice = (reason: string) =>
     html`<p class="empty">${reason} (${formatBytes(size)}). Download it instead.</p>`;
   if (isWhole && size > SHOWN_BYTES_MAX) return renderNotice('This file is too large to display');
   const parts: Uint8Array[] = [];
-  for await (const { bytes } of readChunks(
-    read,
-    0,
-    isWhole ? size : Math.min(size, TEXT_BYTES_MAX),
-  ))
+  const end = isWhole ? size : Math.min(size, TEXT_BYTES_MAX);
+  for await (const { bytes } of readAll(directory.source(path), directory.reader(path), end))
     parts.push(bytes);
   const bytes = concatBytes(parts);
   if (type !== undefined)
     return html`<img alt=${`Image ${path}`} src=${await toDataUrl(new Blob([bytes], { type }))} />`;
   if (bytes.includes(0)) return renderNotice('This is a binary file');
   const text = new TextDecoder().decode(bytes);
-  if (isPage) return html`<${Sandboxed} title=${path} page=${text} />`;
+  if (isPage) return html`<${Sandboxed} key=${text} title=${path} page=${text} />`;
   return html`<div class="output-text" role="region" aria-label=${path} tabindex="0">
-    <pre>${text}</pre>
+    <pre><${TerminalText} text=${text} /></pre>
     ${size > bytes.length && html`<p class="more">${formatBytes(size - bytes.length)} more. Download the file to see all of it.</p>`}
   </div>`;
 }

@@ -1,12 +1,8 @@
 import { expect, test } from 'vitest';
-import { concatBytes, decodeData, formatBytes, type Read, readChunks } from './chunks.ts';
-import {
-  findMatches,
-  MATCHES_MAX,
-  type Match,
-  OutputWindow,
-  renderTerminalText,
-} from './output-window.ts';
+import { formatBytes } from '../../components/format.ts';
+import { renderTerminalText, splitByStyle } from './escapes.ts';
+import { findMatches, MATCHES_MAX, type Match, OutputWindow } from './output-window.ts';
+import { concatBytes, decodeData, type Read, readRange } from './ranges.ts';
 
 /** Serves output as an agent does: in bounded chunks, and nothing before `retainedFrom`. */
 class FakeOutput {
@@ -47,7 +43,9 @@ async function opened(written: FakeOutput): Promise<OutputWindow> {
 }
 
 async function found(written: FakeOutput, term: string): Promise<readonly Match[]> {
-  const steps = await Array.fromAsync(findMatches(written.read, written.bytes.length, term));
+  const steps = await Array.fromAsync(
+    findMatches(readRange(written.read, 0, written.bytes.length), term),
+  );
   return steps.at(-1)?.matches ?? [];
 }
 
@@ -59,7 +57,7 @@ test.each([
   'with chunks of %i bytes from offset %i, reads each byte once',
   async (pieceBytes, retainedFrom) => {
     const written = Object.assign(new FakeOutput(lines(1, 40_000)), { pieceBytes, retainedFrom });
-    const chunks = await Array.fromAsync(readChunks(written.read, 0, Number.POSITIVE_INFINITY));
+    const chunks = await Array.fromAsync(readRange(written.read, 0, Number.POSITIVE_INFINITY));
     const all = concatBytes(chunks.map(({ bytes }) => bytes));
     expect(Buffer.compare(all, written.bytes.subarray(retainedFrom))).toBe(0);
   },
@@ -128,6 +126,22 @@ test('strips colours, and keeps the last state of a progress bar', () => {
   expect(renderTerminalText('\x1b[1;31mred\x1b[0m\r\n10 %\r99 %\r\n\x1b]0;title\x07end')).toBe(
     'red\n99 %\nend',
   );
+});
+
+test.each([
+  ['a\x1b[1;31mb\x1b[22mc\x1b[md', ['a', 'bold ansi-1:b', 'ansi-1:c', 'd']],
+  ['\x1b[92ma\x1b[39mb', ['ansi-2:a', 'b']],
+  ['\x1b[38;5;196ma\x1b[38;5;244mb\x1b[38;2;0;90;255mc', ['ansi-1:a', 'b', 'ansi-4:c']],
+  ['\x1b[48;2;1;31;0ma\x1b[38:5:2mb', ['a', 'ansi-2:b']],
+  ['\x1b[33m10 %\r99 %\r\x1b[0m\n\x1b[2Kend', ['ansi-3:99 %', '\nend']],
+])('keeps the colours of %j', (text, expected) => {
+  const runs = splitByStyle(text).map(({ classes, text }) => (classes && `${classes}:`) + text);
+  expect(runs).toEqual(expected);
+});
+
+test('a colour continues in the next block', async () => {
+  const shown = await opened(new FakeOutput(`\x1b[1;32m${lines(1, 4_000)}`));
+  expect(splitByStyle(shown.blocks().at(-1)!.text)).toMatchObject([{ classes: 'bold ansi-2' }]);
 });
 
 test('formats byte counts with a unit', () => {

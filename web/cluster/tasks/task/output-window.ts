@@ -2,7 +2,8 @@
  * A sliding window over a task's output, which may be gigabytes long, and a streaming search
  * through all of it.
  */
-import { concatBytes, type Read, readChunks } from './chunks.ts';
+import { carryStyle, renderTerminalText } from './escapes.ts';
+import { type Chunk, concatBytes, type Read, readRange } from './ranges.ts';
 
 /**
  * Bytes fetched per move, and bytes buffered: a browser lays out a megabyte of text in a fraction
@@ -16,8 +17,6 @@ export const MATCHES_MAX = 500;
 /** The search splits longer lines into parts. */
 const LINE_BYTES_MAX = 1024 * 1024;
 const MATCH_CHARACTERS = 300;
-// biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern matches escape sequences
-const ESCAPES = /\x1b(\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b\n]*(\x07|\x1b\\)|[ -/]*[0-~])/g;
 
 /**
  * A run of whole lines. Its offset is stable while the window moves, so the browser need not lay it
@@ -25,6 +24,7 @@ const ESCAPES = /\x1b(\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b\n]*(\x07|\x1b\\)|[ -/]*[0
  */
 export interface Block {
   readonly offset: number;
+  /** With its escape sequences. It begins with the style that the block before it has left. */
   readonly text: string;
 }
 
@@ -97,6 +97,7 @@ export class OutputWindow {
     // Skip a partial first line, unless it is very long.
     let start = from > this.retainedFrom && lineAfter(0) < BLOCK_BYTES ? lineAfter(0) : 0;
     const blocks: Block[] = [];
+    let style = '';
     while (start < bytes.length) {
       const cut = (cutAt ?? -1) - from;
       const border = start + BLOCK_BYTES - ((from + start) % BLOCK_BYTES);
@@ -104,7 +105,8 @@ export class OutputWindow {
       if (cut > start && cut < end) end = cut;
       // The last character may be incomplete.
       const text = new TextDecoder().decode(bytes.subarray(start, end), { stream: true });
-      blocks.push({ offset: from + start, text: renderTerminalText(text) });
+      blocks.push({ offset: from + start, text: style + text });
+      style = carryStyle(style + text);
       start = end;
     }
     return blocks;
@@ -138,24 +140,13 @@ export class OutputWindow {
   private async range(from: number, end: number) {
     let parts: Uint8Array[] = [];
     let [begin, next] = [from, from];
-    for await (const { offset, bytes } of readChunks(this.read, from, end)) {
+    for await (const { offset, bytes } of readRange(this.read, from, end)) {
       if (offset !== next) [begin, parts] = [offset, []];
       parts.push(bytes);
       next = offset + bytes.length;
     }
     return { from: begin, bytes: concatBytes(parts) };
   }
-}
-
-/**
- * Strips escape sequences. Of a line overwritten with carriage returns, such as a progress bar,
- * keeps the last version.
- */
-export function renderTerminalText(text: string): string {
-  const plain = text.replace(ESCAPES, '');
-  if (!plain.includes('\r')) return plain;
-  const getLastVersion = (line: string) => line.split('\r').findLast((part) => part !== '') ?? '';
-  return plain.split('\n').map(getLastVersion).join('\n');
 }
 
 export interface Match {
@@ -172,8 +163,7 @@ export interface Match {
  * reached.
  */
 export async function* findMatches(
-  read: Read,
-  size: number,
+  chunks: AsyncIterable<Chunk>,
   term: string,
 ): AsyncGenerator<{ matches: readonly Match[]; readUpTo: number }> {
   const needle = term.toLowerCase();
@@ -181,11 +171,11 @@ export async function* findMatches(
   const matches: Match[] = [];
   let rest: Uint8Array = new Uint8Array();
   let line = 1;
-  for await (const chunk of readChunks(read, 0, size)) {
+  for await (const chunk of chunks) {
     const bytes = concatBytes([rest, chunk.bytes]);
     const from = chunk.offset - rest.length;
     const readUpTo = from + bytes.length;
-    const isCut = readUpTo >= size || bytes.length > LINE_BYTES_MAX;
+    const isCut = readUpTo >= chunk.size || bytes.length > LINE_BYTES_MAX;
     const whole = isCut ? bytes.length : bytes.lastIndexOf(NEWLINE) + 1;
     const hasMatch = renderTerminalText(decoder.decode(bytes.subarray(0, whole)))
       .toLowerCase()

@@ -5,20 +5,24 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/ho
 import { isFinal } from '../../../../protocol/tasks/task-states.ts';
 import type { TaskView } from '../../../../protocol/tasks/task-views.ts';
 import { formatTaskNumber } from '../../../../protocol/tasks/text/task-label.ts';
+import type { DownloadRequest } from '../../../model/relay-protocol.ts';
 import { type Content, html } from '../../../ui/html.ts';
 import { type ApiError, asApiError } from '../../api/api-error.ts';
 import { sendRequest } from '../../api/connection.ts';
 import { usePolling } from '../../api/use-request.ts';
 import { ButtonGroup } from '../../components/button-group.ts';
-import { formatNumber, formatPercent, pluralize } from '../../components/format.ts';
+import { DownloadButton } from '../../components/download-button.ts';
+import { formatBytes, formatNumber, formatPercent, pluralize } from '../../components/format.ts';
 import { Panel } from '../../components/panel.ts';
 import { route, setQuery } from '../../navigation/route.ts';
 import { toSentence } from '../explanation.ts';
-import { decodeData, formatBytes, type Read } from './chunks.ts';
-import { DownloadButton } from './download.ts';
 import { findMatches, MATCHES_MAX, type Match, OutputWindow } from './output-window.ts';
+import { decodeData, type Read } from './ranges.ts';
+import { readAll } from './read-all.ts';
+import { TerminalText } from './terminal-text.ts';
 
-type Stream = 'stdout' | 'stderr';
+const streams = ['stdout', 'stderr'] as const;
+type Stream = (typeof streams)[number];
 
 /** Polling by offset needs no lease, and loses nothing across a failover or reconnect. */
 const LIVE_MS = 500;
@@ -54,19 +58,29 @@ export function Output({ task, rank }: { task: TaskView; rank: number }): VNode 
       createReader('stdout')(0, 1),
       createReader('stderr')(0, 1),
     ]);
-    return { stdout: stdout.size, stderr: stderr.size };
+    return { which, stdout: stdout.size, stderr: stderr.size };
   };
-  const { value: sizes } = usePolling(`${which} ${hasEnded}`, measure, {
+  const { value: measured } = usePolling(`${which} ${hasEnded}`, measure, {
     everyMs: hasEnded ? 0 : SIZES_MS,
   });
-  // An attempt that has failed, or has written only to stderr, opens on stderr. That applies only
-  // if it had ended when we first showed it: a user who is reading stdout keeps it at the end.
-  const hadEnded = useMemo(() => hasEnded, [which]);
-  const hasFailed = attempt < attempts || task.state !== 'TASK_FINISHED';
-  const prefersStderr = hadEnded && sizes?.stderr && (hasFailed || sizes.stdout === 0);
-  const stream =
-    query.stream === 'stderr' || (!query.stream && prefersStderr) ? 'stderr' : 'stdout';
+  const sizes = measured?.which === which ? measured : undefined;
+  // The first stream with text is shown, and stays. If both have text, that is stderr only for an
+  // attempt that had failed before we showed it: a user who is reading stdout keeps it at the end.
+  const choice = useMemo<{ hadFailed: boolean; stream?: Stream }>(
+    () => ({ hadFailed: hasEnded && (attempt < attempts || task.state !== 'TASK_FINISHED') }),
+    [which],
+  );
+  if (sizes !== undefined && sizes.stdout + sizes.stderr > 0)
+    choice.stream ??= sizes.stderr > 0 && (choice.hadFailed || !sizes.stdout) ? 'stderr' : 'stdout';
+  const stream = streams.find((one) => one === query.stream) ?? choice.stream ?? 'stdout';
   const read = useMemo(() => createReader(stream), [which, stream]);
+  const source: DownloadRequest = { taskId, rank, attempt, stream, name: `${name}.${stream}.txt` };
+  const file = task.request.output?.[stream] ?? task.request.output?.stdout;
+  const other = stream === 'stdout' ? 'stderr' : 'stdout';
+  const emptyText =
+    file === undefined
+      ? `No output${sizes?.[other] ? ` on ${stream}` : ''}${hasEnded ? '' : ' yet'}.`
+      : `The task writes its ${stream} to the file ${file}.`;
   const find = query.find ?? '';
   const command = `mesozoo logs ${formatTaskNumber(task)} --try ${attempt}${stream === 'stderr' ? ' --stderr' : ''}${rank > 0 ? ` --rank ${rank}` : ''}`;
   const set = (name: string) => (value: string) => setQuery({ [name]: value }, { replace: true });
@@ -91,12 +105,12 @@ export function Output({ task, rank }: { task: TaskView; rank: number }): VNode 
       </select>`
     }
     <${ButtonGroup} label="Stream" value=${stream} choose=${set('stream')}
-      choices=${(['stdout', 'stderr'] as const).map((one) => [one, html`${one} <small>${sizes && formatBytes(sizes[one])}</small>`])} />
+      choices=${streams.map((one) => [one, html`${one} <small>${sizes && formatBytes(sizes[one])}</small>`])} />
     <input class="field" type="search" aria-label="Search the output" placeholder="Search output"
       spellcheck=${false} value=${find} onInput=${onValue('find')} />
-    <${DownloadButton} key=${`${which} ${stream}`} class="button" name=${`${name}.${stream}.txt`} read=${read} command=${command} />`;
+    <${DownloadButton} key=${`${which} ${stream}`} class="button" source=${source} />`;
   return html`<${Panel} title="Output" class="output" side=${side}>
-    <${Text} key=${`${which} ${stream}`} read=${read} hasEnded=${hasEnded} find=${find} />
+    <${Text} key=${`${which} ${stream}`} read=${read} source=${source} hasEnded=${hasEnded} find=${find} emptyText=${emptyText} />
     <footer>
       <span>${hasEnded ? `Attempt ${attempt} has ended.` : 'Following live output.'}</span>
       <code>${hasEnded ? command : command.replace(/--try \d+/, '--follow')}</code>
@@ -104,7 +118,15 @@ export function Output({ task, rank }: { task: TaskView; rank: number }): VNode 
   <//>`;
 }
 
-function Text({ read, hasEnded, find }: { read: Read; hasEnded: boolean; find: string }): VNode {
+interface TextProps {
+  readonly read: Read;
+  readonly source: DownloadRequest;
+  readonly hasEnded: boolean;
+  readonly find: string;
+  readonly emptyText: string;
+}
+
+function Text({ read, source, hasEnded, find, emptyText }: TextProps): VNode {
   const [outputWindow] = useState(() => new OutputWindow(read));
   const [target, setTarget] = useState<number>();
   const [failure, setFailure] = useState<ApiError>();
@@ -168,7 +190,7 @@ function Text({ read, hasEnded, find }: { read: Read; hasEnded: boolean; find: s
     html`<button type="button" class="link" onClick=${act}>${label}</button>`;
   const { from, end, retainedFrom, size } = outputWindow;
   return html`
-    ${find !== '' && html`<${Matches} key=${find} read=${read} term=${find} show=${toMatch} />`}
+    ${find !== '' && html`<${Matches} key=${find} read=${read} source=${source} term=${find} show=${toMatch} />`}
     <div ref=${scroller} class="output-text" role="region" aria-label="Task output" tabindex="0" onScroll=${handleScroll}>
       ${
         from > retainedFrom
@@ -180,7 +202,7 @@ function Text({ read, hasEnded, find }: { read: Read; hasEnded: boolean; find: s
       }
       <div>${blocks.map(
         ({ offset, text }) =>
-          html`<pre key=${offset} data-offset=${offset} class=${offset === target ? 'target' : ''}>${text}</pre>`,
+          html`<pre key=${offset} data-offset=${offset} class=${offset === target ? 'target' : ''}><${TerminalText} text=${text} /></pre>`,
       )}</div>
       ${
         end < size &&
@@ -189,17 +211,18 @@ function Text({ read, hasEnded, find }: { read: Read; hasEnded: boolean; find: s
           ${link('Go to end', toEnd)}</p>`
       }
       ${error !== undefined && (size === 0 || !error.isTransient) && html`<p class="more">${toSentence(error.message)}</p>`}
-      ${value !== undefined && error === undefined && size === 0 && html`<p class="more">${hasEnded ? 'No output.' : 'No output yet.'}</p>`}
+      ${value !== undefined && error === undefined && size === 0 && html`<p class="more">${emptyText}</p>`}
     </div>`;
 }
 
 interface MatchesProps {
   readonly read: Read;
+  readonly source: DownloadRequest;
   readonly term: string;
   readonly show: (match: Match) => void;
 }
 
-function Matches({ read, term, show }: MatchesProps): VNode {
+function Matches({ read, source, term, show }: MatchesProps): VNode {
   const [found, setFound] = useState<{ matches: readonly Match[]; note: string }>({
     matches: [],
     note: 'Searching …',
@@ -210,7 +233,7 @@ function Matches({ read, term, show }: MatchesProps): VNode {
     const search = async () => {
       const { size } = await read(0, 1);
       let matches: readonly Match[] = [];
-      for await (const step of findMatches(read, size, term)) {
+      for await (const step of findMatches(readAll(source, read, size), term)) {
         if (!isCurrent) return;
         ({ matches } = step);
         setFound({

@@ -31,14 +31,16 @@ interface TaskDetails {
   readonly task: TaskView;
   /** Present for a waiting or unreachable task. */
   readonly explanation?: ExplainReply;
+  readonly retriedAs?: string | undefined;
 }
 
 async function load(taskId: string): Promise<TaskDetails> {
   const task = await sendRequest('task.get', { taskId });
   const { state, array } = task;
   const waits = groupOfState[state] === 'waiting' || (array?.waiting ?? 0) > 0;
-  if (isFinal(state) || !(waits || state === 'TASK_UNREACHABLE')) return { task };
+  if (!(isFinal(state) || waits || state === 'TASK_UNREACHABLE')) return { task };
   const explanation = await sendRequest('task.explain', { taskId });
+  if (isFinal(state)) return { task, retriedAs: explanation.retriedAs };
   // If an array only waits for its own elements, the Elements panel is explanation enough.
   if (explanation.waitingFor === 'end') return { task };
   const { summary, before, agents } = explanation;
@@ -71,7 +73,7 @@ function MissingTask({ id, error }: { id: string; error: ApiError | undefined })
   }</section>`;
 }
 
-function LoadedTask({ task, explanation }: TaskDetails): VNode {
+function LoadedTask({ task, explanation, retriedAs }: TaskDetails): VNode {
   const { array, attempt, request, owner } = task;
   const { query } = route.value;
   const rank = parseInteger(query.rank, 0, (request.gang?.ranks ?? 1) - 1) ?? 0;
@@ -85,7 +87,7 @@ function LoadedTask({ task, explanation }: TaskDetails): VNode {
   const explanationTitle = task.state === 'TASK_UNREACHABLE' ? 'Unreachable' : 'Scheduling';
   return html`<header class="task-head">
       <${Title} task=${task} />
-      <${TaskActions} task=${task} isHeld=${isHeld} denied=${denied} />
+      <${TaskActions} task=${task} isHeld=${isHeld} retriedAs=${retriedAs} denied=${denied} />
     </header>
     <div class="columns task">
       <div class="column">
@@ -98,7 +100,7 @@ function LoadedTask({ task, explanation }: TaskDetails): VNode {
         }
         <${Result} task=${task} />
         ${array && html`<${Elements} task=${task} />`}
-        ${isOpen && query.file && html`<${FileViewer} key=${query.file} directory=${directory} path=${query.file} />`}
+        ${isOpen && query.file && html`<${FileViewer} key=${`${rank} ${query.file}`} task=${task} directory=${directory} path=${query.file} />`}
         ${isOpen && html`<${Output} task=${task} rank=${rank} />`}
         ${
           !isOpen &&
