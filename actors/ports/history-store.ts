@@ -96,7 +96,7 @@ export interface HistoryQuery {
 export interface SearchHints extends Pick<HistoryQuery, 'states' | 'owners' | 'sinceMs'> {
   /** The task ended before this time. */
   readonly beforeMs?: number | undefined;
-  /** The task's number, a part of its id, or a part of its name in any case, with `*` and `?` as wildcards. */
+  /** The task's number, the beginning of its id with or without `key-`, or a part of its name in any case, with `*` and `?` as wildcards. */
   readonly text?: string | undefined;
   readonly queuePart?: string | undefined;
   readonly agentPart?: string | undefined;

@@ -7,7 +7,7 @@ const ORDER = 'ORDER BY endedAtMs DESC, slot DESC';
 const FIND_LAST = `SELECT endedAtMs, slot FROM ${FROM} AND endedAtMs >= ?3 ${ORDER} LIMIT 1 OFFSET ?4`;
 const SELECT = `SELECT id, number, position, array, name, queue, owner, state, agentId, endedAtMs
   FROM ${FROM} AND (endedAtMs, slot) >= (?3, ?4)
-    AND (name LIKE ?5 OR instr(id, ?6) OR number = ?6)
+    AND (name LIKE ?5 OR instr(id, ?6) IN (1, 5) OR number = ?6)
     AND instr(queue, ?7) AND instr(agentId, ?8)
     AND (?9 = 'null' OR owner IN (SELECT value FROM json_each(?9)))
     AND (?10 = 'null' OR state IN (SELECT value FROM json_each(?10))) ${ORDER}`;

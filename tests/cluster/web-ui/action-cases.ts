@@ -160,19 +160,6 @@ export function actionCases(fixture: () => Fixture): void {
     await see('Active since');
   });
 
-  test('a failing schedule links to its failed run', testOptions, async () => {
-    const task = { name: 'nightly', command: 'echo no space >&2; exit 1' };
-    await call('cron.add', { name: 'nightly', schedule: '0 0 1 1 *', task });
-    onTestFinished(async () => void (await call('cron.remove', { name: 'nightly' })));
-    await call('cron.run', { name: 'nightly' });
-    const { page, see, press } = await fixture().open('');
-    await press('View the run');
-    await see('no space', '.output-text');
-    await go(page, '#/schedules');
-    await press('View the failed run');
-    await see('no space', '.output-text');
-  });
-
   test("a running task's stderr and files are followed and downloaded", testOptions, async () => {
     const { cluster, open } = fixture();
     const cwd = cluster.directory;

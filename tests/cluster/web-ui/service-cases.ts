@@ -88,8 +88,13 @@ export function serviceCases(fixture: () => Fixture): void {
       await call('cron.add', { schedule: '@yearly', task });
       await call('cron.run', { name: 'nightly' });
       await press('Overview');
-      await press('View schedule');
-      await see('nightly Failing failed', '.list-page');
+      await press('View the run');
+      await see('Exit code 3', '.explanation');
+      await press('Schedules');
+      await press('View the failed run');
+      await see('Exit code 3', '.explanation');
+      await press('Schedules');
+      await see('nightly Failing View the failed run failed', '.list-page');
       await expectAccessible(opened);
       await call('cron.remove', { name: 'nightly' });
 

@@ -76,7 +76,7 @@ export function Agent({ id }: { id: string }): VNode {
               html`<dt>${formatResourceName(name)}</dt><dd><${AllocationBar} summary=${agent} name=${name} />${formatAllocation(agent, name)}</dd>`,
           )}
           ${lending && html`<dt>lendable</dt><dd>${formatAmount('cpus', lending.lendableCpus)}, allocated and unused by their tasks</dd>`}
-          ${ownVolumes.length > 0 && html`<dt>volumes</dt><dd><a href=${buildHref('volumes', '', { q: agentId })}>${pluralize(ownVolumes.length, 'volume')}</a></dd>`}
+          ${ownVolumes.length > 0 && html`<dt>volumes</dt><dd><a class="link" href=${buildHref('volumes', '', { q: agentId })}>${pluralize(ownVolumes.length, 'volume')}</a></dd>`}
           ${reserved.map((one) => html`<dt>reserved</dt><dd>${formatResources(one.resources)} for ${one.role}</dd>`)}
         </dl>
       <//>

@@ -7,6 +7,7 @@ import type {
   InstanceFailure,
   ServiceStatus,
 } from '../../../protocol/services/service-views.ts';
+import { replaceIds } from '../../../protocol/tasks/text/abbreviate.ts';
 import { html } from '../../ui/html.ts';
 import { sendRequest } from '../api/connection.ts';
 import { usePolling } from '../api/use-request.ts';
@@ -30,6 +31,10 @@ const causes: Readonly<Record<DeploymentView['cause'], string>> = {
 export function Rollout({ service }: { service: ServiceStatus }): VNode {
   const { deployment, stableVersion, canary, desired } = service;
   const { number, state, version, message, failure, startedAtMs, endedAtMs } = deployment;
+  // The table of instances cuts a long reason off.
+  const unplaced = service.instances.find(
+    (one) => one.state === 'starting' && !one.agentId && one.message,
+  );
   const hasCanaries = state === 'canary' || state === 'awaitingPromotion';
   // Instances run a version that has not succeeded yet, and there is a stable one to return to.
   const isOnTrial =
@@ -45,6 +50,7 @@ export function Rollout({ service }: { service: ServiceStatus }): VNode {
       <p class="status-summary"><${StatusIcon} kind=${deploymentStates[state][0]} /><span>${summarize(service)}</span></p>
       ${message && html`<p>${toSentence(message)}</p>`}
       ${service.waitingFor && html`<p>${toSentence(service.waitingFor)}</p>`}
+      ${unplaced && !failure && html`<p>${toSentence(replaceIds(`instance ${unplaced.index} waits: ${unplaced.message}`, []))}</p>`}
       ${failure && html`<${Failure} ...${failure} />`}
       <${Versions} service=${service} />
       ${canary && listProxiedPorts(service).length > 0 && html`<p>${formatCanaryShare(service)}</p>`}

@@ -2,6 +2,7 @@
 import type { VNode } from 'preact';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { InstanceView, ServiceStatus } from '../../../protocol/services/service-views.ts';
+import { replaceIds } from '../../../protocol/tasks/text/abbreviate.ts';
 import { html } from '../../ui/html.ts';
 import { ButtonGroup } from '../components/button-group.ts';
 import { ChartLink } from '../components/chart-link.ts';
@@ -80,7 +81,7 @@ function toRows(instance: InstanceView): VirtualRow[] {
     <td>${taskId && html`<a class="link" data-row tabindex=${tabIndex} aria-label=${`Output of instance ${index}`} href=${buildHref('task', taskId)}>Output</a>`}</td>
     <td class="right wide-only"><${ChartLink} of=${[`instance.${id}`]} tabIndex=${tabIndex} /></td>`;
   const renderMessage = () =>
-    html`<td class="message"><small title=${message}>${toSentence(message!)}</small></td>`;
+    html`<td class="message"><small title=${message}>${toSentence(replaceIds(message!, []))}</small></td>`;
   const row = { key: id, renderCells };
   return message === undefined
     ? [row]

@@ -6,6 +6,7 @@ import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
 import { UNLIMITED_SIZE } from '../../../protocol/cluster/volume-usage.ts';
 import { listProxiedPorts } from '../../../protocol/services/ports.ts';
 import type { ServiceStatus } from '../../../protocol/services/service-views.ts';
+import { replaceIds } from '../../../protocol/tasks/text/abbreviate.ts';
 import { html } from '../../ui/html.ts';
 import { useRequest } from '../api/use-request.ts';
 import { ChartLink } from '../components/chart-link.ts';
@@ -80,7 +81,7 @@ function Title({ service }: { service: ServiceStatus }): VNode {
 function Warnings({ warnings }: Pick<ServiceStatus, 'warnings'>): VNode {
   return html`<${Panel} title="Warnings">
     <ul class="pad service-details">
-      ${warnings.map((text) => html`<li><${StatusIcon} kind="warn" /> ${toSentence(text)}</li>`)}
+      ${warnings.map((text) => html`<li><${StatusIcon} kind="warn" /> ${toSentence(replaceIds(text, []))}</li>`)}
     </ul>
   <//>`;
 }
@@ -118,7 +119,7 @@ function Volumes({ volumes }: { volumes: readonly VolumeView[] }): VNode {
   const rest = volumes.length - shown.length;
   return html`<${Panel} title="Volumes">
     <ul class="pad service-details">
-      ${shown.map((one) => html`<li key=${one.id}>${one.name}: ${one.state === 'lost' ? 'lost' : formatVolumeUsage(one)}, on ${getAgentName(one.agentId)}${one.state === 'away' && ', which is unreachable'}</li>`)}
+      ${shown.map((one) => html`<li key=${one.id}><a class="link" href=${buildHref('volumes', '', { q: one.name })}>${one.name}</a>: ${one.state === 'lost' ? 'lost' : formatVolumeUsage(one)}, on ${getAgentName(one.agentId)}${one.state === 'away' && ', which is unreachable'}</li>`)}
       ${rest > 0 && html`<li>and ${formatNumber(rest)} more</li>`}
     </ul>
   <//>`;

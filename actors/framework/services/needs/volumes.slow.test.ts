@@ -211,6 +211,7 @@ describe('loss', () => {
   test('a task that was queued for the agent does not start on a new volume', () => {
     world.call('cluster.drain', { agentId: listVolumes()[0]!.agentId, withinSeconds: 0 });
     world.run(10_000);
+    expect(JSON.stringify(world.status.instances)).toMatch(/is drained.*the volume web-data-0/);
     markGone();
     world.call('volume.create', { name: 'web-data-0', sizeMiB: 10 });
     expectWait('is gone');

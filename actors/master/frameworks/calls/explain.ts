@@ -5,7 +5,7 @@ import type { Clock } from '#actors/ports/actor.ts';
 import { canRunAs } from '#protocol/auth/accounts.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatDuration } from '#protocol/core/format.ts';
-import type { RequestId } from '#protocol/core/ids.ts';
+import { type AgentId, getAgentName, type RequestId } from '#protocol/core/ids.ts';
 import type { FrameworkCall } from '#protocol/frameworks/framework-api.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
 import { fits } from '#protocol/resources/resources.ts';
@@ -247,6 +247,21 @@ export class Explainer {
         remedy: 'repair one of those hosts, or add an agent',
         faults,
       };
+    // The master ties a task to one agent, for example to the one that has its volume.
+    const tie = request.constraints.find(
+      ({ attribute, equals, because }) =>
+        attribute === 'agentId' &&
+        because !== undefined &&
+        agents.get(equals as AgentId)?.chart.context.isDrained,
+    );
+    if (tie !== undefined) {
+      const name = getAgentName(String(tie.equals));
+      return {
+        summary: `it can run only on ${name}, which is drained; any other agent is ruled out because ${tie.because}`,
+        waitingFor: 'agents',
+        remedy: `an operator can run "mesozoo agent undrain ${name}"`,
+      };
+    }
     if (evaluated.length === 0)
       return {
         summary: describeClosedAgents(agentsDrained, agents.listFaulty().length),

@@ -14,6 +14,7 @@ import { usePolling } from '../../api/use-request.ts';
 import { Action } from '../../components/action.ts';
 import { Command } from '../../components/command.ts';
 import { formatMessage, formatNumber, pluralize } from '../../components/format.ts';
+import { toSentence } from '../explanation.ts';
 import { newIdempotencyKey } from '../idempotency.ts';
 
 type Reply = TaskReplies['bulk'];
@@ -117,25 +118,28 @@ export function BulkActions({ searches, clear }: BulkActionsProps): VNode {
     return formatBulkReply(total, done);
   };
   const buttons = [...shown].map((action) => {
-    const { count: affected, skipped } = getReply(action);
+    const { count: affected } = getReply(action);
     const onHover = () => setHovered(action);
     const needsConfirmation = action.name === 'kill' || affected > UNCONFIRMED_MAX;
     return html`<span key=${action.name} onPointerEnter=${onHover} onFocusIn=${onHover}><${Action}
       label=${`${action.label}: ${formatNumber(affected)}`}
       kind=${action.name === 'kill' ? 'danger' : undefined}
       disabled=${isStale || affected === 0}
-      denied=${affected === 0 ? skipped?.reason : undefined}
       confirm=${needsConfirmation ? `${action.label} ${pluralize(affected, 'task')}?` : undefined}
       subject=${subject}
       run=${() => run(action)}
     /></span>`;
   });
   const spared = [...new Set(value?.replies.flatMap((reply) => reply.sparedServices ?? []))];
+  const refusals = new Set(
+    value?.replies.flatMap((one) => (one.count === 0 && one.skipped?.reason) || []),
+  );
   const commandAction = hovered ?? [...shown][0];
   return html`<div class="bulk-actions" role="group" aria-label="Actions on the selected tasks">
     <b>${value === undefined || isStale ? 'Counting …' : `${formatNumber(value.found)} selected`}</b>
     <button type="button" class="link" onClick=${clear}>Clear</button>
     ${buttons}
+    ${[...refusals].map((reason) => html`<small>${toSentence(formatMessage(reason))}</small>`)}
     ${spared.length > 0 && html`<small>Services are left alone: ${spared.join(', ')}.</small>`}
     ${error !== undefined && !error.isTransient && html`<span class="failed">${error.message}</span>`}
     ${

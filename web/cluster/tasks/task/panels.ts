@@ -15,6 +15,7 @@ import {
   type TaskState,
 } from '../../../../protocol/tasks/task-states.ts';
 import type { AttemptView, TaskView } from '../../../../protocol/tasks/task-views.ts';
+import { replaceIds } from '../../../../protocol/tasks/text/abbreviate.ts';
 import { formatExit, formatRequeue } from '../../../../protocol/tasks/text/format-result.ts';
 import { type Content, html } from '../../../ui/html.ts';
 import { session } from '../../api/connection.ts';
@@ -69,10 +70,10 @@ export function Attempts({ task }: Props): VNode {
       <td><a class="link" href=${buildHref('agents', agentId)}>${getAgentName(agentId)}</a></td>
       <td class="right"><${Clock} atMs=${startedAtMs} /></td>
       <td class="right">${endedAtMs === undefined ? html`<${Since} atMs=${startedAtMs} />` : formatDuration(endedAtMs - startedAtMs)}</td>
-      <td class="outcome"><${StateLabel} state=${state} />${text && `: ${text}`}${formatLoan(one)}</td>
+      <td class="outcome"><${StateLabel} state=${state} />${text && `: ${replaceIds(text, [])}`}${formatLoan(one)}</td>
     </tr>`;
   });
-  return html`<${Panel} title="Attempts" note=${request.retry && `at most ${request.retry.attempts}`} class="attempts">
+  return html`<${Panel} title="Attempts" note=${(request.retry?.attempts ?? 1) > 1 && `at most ${request.retry!.attempts}`} class="attempts">
     <table>
       <thead class="visually-hidden"><tr><th>Attempt</th><th>Agent</th><th>Started</th><th>Duration</th><th>Outcome</th></tr></thead>
       <tbody>${rows}</tbody>

@@ -170,7 +170,7 @@ function Result({ task }: { task: TaskView }): Content {
     text !== '' &&
     html`<${Panel} title="Result"><div class="pad explanation">
       <p class="cause">${toSentence(text)}</p>
-      ${message && message !== text && html`<p>${toSentence(message)}</p>`}
+      ${message && !text.includes(message) && html`<p>${toSentence(message)}</p>`}
     </div><//>`
   );
 }
