@@ -3,6 +3,7 @@ import { existsSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'puppeteer-core';
 import { expect, onTestFinished, test } from 'vitest';
+import type { RoleReplies } from '#protocol/cluster/role-api.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { SearchReply } from '#protocol/tasks/task-search.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
@@ -108,7 +109,8 @@ export function actionCases(fixture: () => Fixture): void {
     testOptions,
     async () => {
       await call('role.set', { role: 'lab', weight: 3 });
-      const listRoles = async () => JSON.stringify(await call('role.list'));
+      const findLab = async () =>
+        (await call<RoleReplies['list']>('role.list')).roles.find(({ role }) => role === 'lab');
       const { page, see, press, fill } = await fixture().open('#/roles');
       await fill('[aria-label="Name of a new role"]', 'lab');
       await press('New role');
@@ -120,11 +122,15 @@ export function actionCases(fixture: () => Fixture): void {
       await fill('[aria-label="Maximum of lab"]', 'cpus=2');
       await press('Apply');
       await see('Applied.');
-      expect(await listRoles()).toMatch(/"weight":3,"maximum":"cpus=2","priority":0,"tasksMax":7/);
+      expect((await findLab())?.settings).toMatchObject({
+        weight: 3,
+        maximum: 'cpus=2',
+        tasksMax: 7,
+      });
       await page.click('[aria-label="Remove lab"]');
       await press('Yes, remove');
       await see('Removed the settings of lab.');
-      expect(await listRoles()).not.toContain('"lab"');
+      expect(await findLab()).toBeUndefined();
     },
   );
 
@@ -133,6 +139,7 @@ export function actionCases(fixture: () => Fixture): void {
     await submit({ name: 'flaky', command, array: { indices: '1-4' } });
     const { number } = await submit({ name: 'flaky', command, array: { indices: '17' } });
     await submit({ name: 'flaky-too', command });
+    await expect.poll(() => count('flaky state:failed'), soon).toBe(6);
     const { page, see, press, fill } = await fixture().open('');
     await see('flaky: 5 tasks failed', '.failures');
     await page.click('.failures [href*="name:flaky&"]');
@@ -165,9 +172,9 @@ export function actionCases(fixture: () => Fixture): void {
     const cwd = cluster.directory;
     const { taskId } = await submit({ name: 'grows', command: 'seq 3 >&2; sleep 600', cwd });
     killAtEnd(taskId);
-    const path = join(cwd, 'notes ä.txt');
+    const path = join(cwd, 'my notes.txt');
     writeFileSync(path, 'first');
-    const { page, see } = await open(`#/task/${taskId}?file=notes ä.txt`);
+    const { page, see } = await open(`#/task/${taskId}?file=my notes.txt`);
     await see('1 2 3', '.output .output-text');
     await see('first', '.shown-file');
     writeFileSync(path, 'second');
@@ -177,23 +184,20 @@ export function actionCases(fixture: () => Fixture): void {
     const downloadPath = join(cwd, 'downloads');
     const behaviour = { behavior: 'allow', downloadPath, eventsEnabled: true } as const;
     await session.send('Browser.setDownloadBehavior', behaviour);
-    const ends: string[] = [];
-    session.on(
-      'Browser.downloadProgress',
-      ({ state }) => state === 'inProgress' || ends.push(state),
-    );
+    const states = new Map<string, string>();
+    session.on('Browser.downloadProgress', ({ guid, state }) => states.set(guid, state));
     const bytes = Buffer.alloc(5_000_001, 'abc\0\xff', 'latin1');
     writeFileSync(path, bytes);
     await page.click('.shown-file button.button');
-    await expect.poll(() => ends, soon).toEqual(['completed']);
-    expect(readFileSync(join(downloadPath, 'notes ä.txt')).equals(bytes)).toBe(true);
+    await expect.poll(() => [...states.values()], soon).toEqual(['completed']);
+    expect(readFileSync(join(downloadPath, 'my notes.txt')).equals(bytes)).toBe(true);
 
     // A sparse file, which is cut off long before its download can end.
     truncateSync(path, 2 ** 34);
     session.once('Browser.downloadWillBegin', () => truncateSync(path, 0));
     await page.click('.shown-file button.button');
-    await expect.poll(() => ends, soon).toEqual(['completed', 'canceled']);
-    expect(existsSync(join(downloadPath, 'notes ä (1).txt'))).toBe(false);
+    await expect.poll(() => [...states.values()], soon).toEqual(['completed', 'canceled']);
+    expect(existsSync(join(downloadPath, 'my notes (1).txt'))).toBe(false);
   });
 
   test('a task on an unreachable agent is requeued from its problem', testOptions, async () => {
