@@ -119,7 +119,7 @@ function Volumes({ volumes }: { volumes: readonly VolumeView[] }): VNode {
   const rest = volumes.length - shown.length;
   return html`<${Panel} title="Volumes">
     <ul class="pad service-details">
-      ${shown.map((one) => html`<li key=${one.id}><a class="link" href=${buildHref('volumes', '', { q: one.name })}>${one.name}</a>: ${one.state === 'lost' ? 'lost' : formatVolumeUsage(one)}, on ${getAgentName(one.agentId)}${one.state === 'away' && ', which is unreachable'}</li>`)}
+      ${shown.map((one) => html`<li key=${one.id}><p><a href=${buildHref('volumes', '', { q: one.name })}>${one.name}</a>: ${one.state === 'lost' ? 'lost' : formatVolumeUsage(one)}, on ${getAgentName(one.agentId)}${one.state === 'away' && ', which is unreachable'}</p></li>`)}
       ${rest > 0 && html`<li>and ${formatNumber(rest)} more</li>`}
     </ul>
   <//>`;
