@@ -1,7 +1,8 @@
 /**
  * Serves the cluster's web UI from a master, leader or standby. Static files are public and reveal
  * only the masters' addresses. All data goes over two WebSockets, authenticated by the master's
- * HTTP API: `/web/link` (relay.ts) and `/web/live` (inspector/event-hub.ts, for statecharts).
+ * HTTP API: `/web/link` (relay.ts) and `/web/live` (inspector/event-hub.ts, for statecharts). A
+ * download is a GET with a ticket from the first (downloads.ts).
  */
 
 import { createHmac } from 'node:crypto';
@@ -22,6 +23,7 @@ import { HISTORY_MS } from '../model/quorum-view.ts';
 import { livePath, relayPath, type Session, sandboxPath } from '../model/relay-protocol.ts';
 import { authenticate, type HttpHandler, type Principal } from './authentication.ts';
 import { browserBundles } from './bundles.ts';
+import { Downloads } from './downloads.ts';
 import { buildHeaders, type ServedFile, StaticFiles } from './files.ts';
 import { EventHub, type EventHubOptions } from './inspector/event-hub.ts';
 import { Lingering } from './lingering.ts';
@@ -67,6 +69,7 @@ const connectionLimit = new SharedLimit({
 const isNavigation = ({ headers }: HttpRequest) => headers.get('accept')?.includes('text/html');
 
 export class WebUiServer {
+  readonly downloads: Downloads;
   private readonly options: WebUiServerOptions;
   private readonly files = new StaticFiles();
   private readonly sockets = new WebSocketServer({
@@ -86,6 +89,7 @@ export class WebUiServer {
   constructor(options: WebUiServerOptions) {
     this.options = options;
     this.requests = new RequestClient(options);
+    this.downloads = new Downloads({ ...options, requests: this.requests });
     this.masters = new MasterDirectory({ ...options, requests: this.requests });
     this.recorder = new Lingering(options.clock, HISTORY_MS, () => new QuorumRecorder(options));
     const createHub = () => new EventHub(options, this.recorder.use().events);
@@ -250,8 +254,8 @@ export class WebUiServer {
     // over.
     this.recorder.use();
     const quorum = () => this.recorder.use().getView();
-    const { requests } = this;
-    new Relay({ ...this.options, socket, principal, session, quorum, requests }).start();
+    const { requests, downloads } = this;
+    new Relay({ ...this.options, socket, principal, session, quorum, requests, downloads }).start();
   }
 
   /** Streams statecharts to operators only, because they reveal every user's tasks. */

@@ -18,6 +18,7 @@ import {
 } from '../../../../protocol/resources/constraint-rules.ts';
 import type { SubmitInput } from '../../../../protocol/tasks/task-request.ts';
 import { deriveTaskName } from '../../../../protocol/tasks/text/task-name.ts';
+import { formatMessage } from '../../components/format.ts';
 import { formatArray, formatSeconds, formatSize } from '../copy-as-command.ts';
 
 export interface Field {
@@ -213,7 +214,7 @@ export function toFieldError({
   field?: string | undefined;
 }): Texts | undefined {
   // The form shows the text beside the field, so it need not name the field again.
-  const detail = message.replace(/^the (field|key) "[^"]+" is not valid: /, '');
+  const detail = formatMessage(message);
   const path = named ?? pathsByCode[code];
   const field = fields.findLast((one) => `${path}.`.startsWith(`${one.path}.`));
   return field && { [field.path]: detail };
