@@ -16,6 +16,11 @@ export const benchmarks: readonly Benchmark[] = [
     measures: 'znodes and tasks over NATS, start, failover and inspection',
   },
   {
+    name: 'interfaces',
+    file: 'interfaces/main.ts',
+    measures: 'each feature through each interface, at two sizes, beside its floor',
+  },
+  {
     name: 'coord',
     file: 'coord/main.ts',
     measures: "the quorum in ZooKeeper's protocol, beside ZooKeeper and the previous release",

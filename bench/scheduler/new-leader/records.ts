@@ -56,7 +56,6 @@ export function buildRunningTask(
       startedAtMs: atMs,
     },
     history: states.map((state) => ({ state, atMs, attemptId })),
-    openDependencies: 0,
     pins: 0,
   };
   const record: LaunchRecordFields = {
