@@ -141,8 +141,8 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
       ),
       javascript('framework', 'process', runFramework),
       python(
-        'submit, wait',
-        'process',
+        'submit one at a time, wait',
+        'serial process',
         `ends = client.wait(*[client.submit(**task) for task in inputs])
 assert [end["state"] for end in ends] == n * ["TASK_FINISHED"]`,
         drawTasks,
@@ -225,9 +225,6 @@ assert [end["state"] for end in ends] == n * ["TASK_FINISHED"]`,
     size: 90,
     isIndependent: true,
     cases: [
-      requests('service.apply', (name, inputs) => ({ name, ...inputs.drawService(0) })),
-      command('service ls', 'row', `mesozoo service ls | rows '${NAME}'`),
-      web('services'),
       requests('config.set', (key, inputs) => ({ key, value: inputs.drawText() })),
       command('config ls', 'row', `mesozoo config ls | rows '${NAME}'`),
       requests('cron.add', (name, inputs) => ({
@@ -240,6 +237,10 @@ assert [end["state"] for end in ends] == n * ["TASK_FINISHED"]`,
       requests('role.set', (role) => ({ role, weight: role.length })),
       command('role ls', 'row', `mesozoo role ls | rows '${NAME}'`),
       web('roles'),
+      // These come last, because each service costs cpu time for as long as it exists.
+      requests('service.apply', (name, inputs) => ({ name, ...inputs.drawService(0) })),
+      command('service ls', 'row', `mesozoo service ls | rows '${NAME}'`),
+      web('services'),
     ],
   },
   accounts: {

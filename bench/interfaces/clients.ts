@@ -146,12 +146,15 @@ export class Clients {
 
 const startNode = (clients: Clients) => clients.shell(`${process.execPath} -e 0`);
 
-/** For each interface, the start of its runtime, which is a part of the floor. */
+/**
+ * For each interface, the start of its runtime, which is a part of the floor. A library's caller has
+ * started already; there it stands for the servers' fixed costs, such as compiling a first request.
+ */
 export const starts = {
   command: startNode,
   slurm: startNode,
-  nats: (clients: Clients) => clients.call(({ ask }) => ask('policy.get', {})),
-  javascript: (clients: Clients) => clients.call(({ ask }) => ask('policy.get', {})),
+  nats: startNode,
+  javascript: startNode,
   python: (clients: Clients) => clients.runPython('import nats'),
   web: (clients: Clients) => clients.open((page) => page.goto('data:text/html,empty')),
 } as const;

@@ -34,7 +34,8 @@ interface Sample {
 }
 
 /** The first runs of the commands build their bundles and code caches. These create no task. */
-const WARM_UP = 'for i in 1 2; do mesozoo ps; mesozoo submit --help; mesozoo service ls; squeue; done';
+const WARM_UP =
+  'for i in 1 2; do mesozoo ps; mesozoo submit --help; mesozoo service ls; squeue; done';
 
 const options = readOptions({
   rounds: { type: 'string', default: '3' },
@@ -67,7 +68,9 @@ const samples: Sample[] = [];
 const startCosts = new Map<Interface, number>();
 let browser: Promise<Browser> | undefined;
 try {
-  const installation = resolve(options.installation ?? (await checkOut(join(directory, 'checkout'))).directory);
+  const installation = resolve(
+    options.installation ?? (await checkOut(join(directory, 'checkout'))).directory,
+  );
   for (let round = 0; round < rounds; round++) {
     const unitMs = await measureUnits(directory);
     console.error(`Round ${round + 1}, seed ${seed}. The floors:`);
