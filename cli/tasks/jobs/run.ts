@@ -18,6 +18,7 @@ import {
   type TaskStreamHandlers,
   watchTaskEvents,
 } from '../stream.ts';
+import { FollowDelays } from './follow-delays.ts';
 import type { Job } from './job.ts';
 import { type SubmittedTask, submitJob } from './submit.ts';
 
@@ -70,14 +71,20 @@ export async function runJob(
   listener: JobListener,
   sending?: AbortSignal,
 ): Promise<TaskView[]> {
-  const reporter = new StateReporter(listener);
+  const delays = new FollowDelays(connection.ports.clock);
+  const reporter = new StateReporter(listener, delays);
   const subscription = watchTaskEvents(connection, undefined, (event) => reporter.onEvent(event));
   try {
     const tasks = await submitTasks(connection, job, sending);
     listener.submitted?.(tasks);
     reporter.begin(tasks);
-    return await mapConcurrently(tasks, (task) =>
-      reporter.follow(task.taskId, followLines(connection, task, listener)),
+    const follow = async (task: SubmittedTask, index: number) => {
+      // Following begins with the current attempt, so it would miss the output of a quick failure.
+      if (job.tasks[index]!.request.retry === undefined) await delays.wait(task);
+      return followLines(connection, task, listener);
+    };
+    return await mapConcurrently(tasks, (task, index) =>
+      reporter.follow(task.taskId, follow(task, index)),
     );
   } finally {
     subscription.unsubscribe();
@@ -92,6 +99,7 @@ type Change = Parameters<JobListener['changed']>[0];
  */
 class StateReporter {
   private readonly listener: JobListener;
+  private readonly delays: FollowDelays;
   /** Events that arrived before the task ids were known. */
   private earlyEvents: Change[] | undefined = [];
   private ids: ReadonlySet<string> = new Set();
@@ -99,8 +107,9 @@ class StateReporter {
   private readonly followed = new Map<string, Promise<unknown>>();
   private before: Promise<unknown> = Promise.resolve();
 
-  constructor(listener: JobListener) {
+  constructor(listener: JobListener, delays: FollowDelays) {
     this.listener = listener;
+    this.delays = delays;
   }
 
   begin(tasks: readonly SubmittedTask[]): void {
@@ -116,6 +125,7 @@ class StateReporter {
       return;
     }
     if (!this.ids.has(event.taskId)) return;
+    this.delays.onChanged(event.taskId, event.state);
     this.before = this.before.then(async () => {
       if (isFinal(event.state)) await this.followed.get(event.taskId);
       this.reportChange(event);
@@ -162,14 +172,14 @@ function followLines(
 
 async function mapConcurrently<Item, Result>(
   items: readonly Item[],
-  run: (item: Item) => Promise<Result>,
+  run: (item: Item, index: number) => Promise<Result>,
 ): Promise<Result[]> {
   const results: Result[] = [];
   let next = 0;
   const worker = async () => {
     while (next < items.length) {
       const index = next++;
-      results[index] = await run(items[index] as Item);
+      results[index] = await run(items[index] as Item, index);
     }
   };
   await Promise.all(Array.from({ length: Math.min(FOLLOWED_AT_ONCE, items.length) }, worker));
