@@ -14,6 +14,16 @@ test('a payload can be unsealed only with the secret', () => {
   expect(new Seal('system:two').unseal(sealed)).toBeUndefined();
 });
 
+test('equal payloads in a row are sealed differently, and a changed one is not taken for the last', () => {
+  const seal = new Seal('system:one');
+  const other = { ...payload, variables: { TOKEN: 'other' } };
+  const sealed = [payload, payload, other, payload].map((one, index) =>
+    seal.seal(one, { ...random, bytes: (count) => new Uint8Array(count).fill(index) }),
+  );
+  expect(new Set(sealed).size).toBe(4);
+  expect(sealed.map((one) => seal.unseal(one))).toEqual([payload, payload, other, payload]);
+});
+
 test('modified or foreign data cannot be unsealed', () => {
   const seal = new Seal('system:one');
   const bytes = Buffer.from(seal.seal(payload, random), 'base64');

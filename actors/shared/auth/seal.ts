@@ -14,7 +14,9 @@ import {
   createCipheriv,
   createDecipheriv,
   createHmac,
+  createSecretKey,
   hkdfSync,
+  type KeyObject,
   timingSafeEqual,
 } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
@@ -91,8 +93,10 @@ export class Seal {
   private readonly source: SecretSource;
   private readonly host: string | undefined;
   private readonly hostSeals = new Map<string, Seal>();
-  /** By purpose and generation of the secret. */
-  private readonly keys = new Map<string, Uint8Array>();
+  /** By purpose and generation of the secret. Node would import plain bytes again for each use. */
+  private readonly keys = new Map<string, KeyObject>();
+  /** The last compression, because all tasks of a job have the same environment. */
+  private packed: { readonly text: string; readonly bytes: Uint8Array } | undefined;
   /** Caches the last result, because all elements of an array have the same payload. */
   private last: { readonly sealed: string; readonly payload: TaskPayload | undefined } | undefined;
 
@@ -167,18 +171,20 @@ export class Seal {
     return createHmac('sha256', this.getKey(GRANT_PURPOSE, secret)).update(text).digest();
   }
 
-  private getKey(purpose: string, secret = readKeyring(this.source).current): Uint8Array {
+  private getKey(purpose: string, secret = readKeyring(this.source).current): KeyObject {
     const cached = this.keys.get(purpose + secret);
     if (cached !== undefined) return cached;
     const material = this.host === undefined ? secret : deriveSecret(secret, this.host);
-    const key = new Uint8Array(hkdfSync('sha256', material, '', purpose, KEY_BYTES));
+    const key = createSecretKey(Buffer.from(hkdfSync('sha256', material, '', purpose, KEY_BYTES)));
     this.keys.set(purpose + secret, key);
     return key;
   }
 
   /** Compresses and encrypts a payload. Returns base64. */
   seal(payload: TaskPayload, random: Random): string {
-    return this.encrypt(random.bytes(NONCE_BYTES), deflateRawSync(JSON.stringify(payload)));
+    const text = JSON.stringify(payload);
+    if (this.packed?.text !== text) this.packed = { text, bytes: deflateRawSync(text) };
+    return this.encrypt(random.bytes(NONCE_BYTES), this.packed.bytes);
   }
 
   /** Returns undefined if the payload was not sealed with this secret. */

@@ -62,12 +62,13 @@ export function createSubmitEnvironment(
     readSecrets(words, platform.env, (file) => resolvePath(file, workingDirectory));
   // Read only once, because the file may be a pipe.
   const common = loadSecrets(options.secret);
+  let directory: string | undefined;
   let marker: MarkerFile | undefined;
   const getDirectoryFields = () => {
     if (typeof options.cwd === 'string') return { cwd: resolvePath(options.cwd, workingDirectory) };
     // With --no-cwd or --include, the task starts in its sandbox on any agent.
     if (options.cwd === false || files !== undefined || workingDirectory === undefined) return {};
-    const directory = workingDirectory.directory();
+    directory ??= workingDirectory.directory();
     marker ??= createMarkerFile(directory, platform);
     return { cwd: directory, cwdMarker: marker.name };
   };
