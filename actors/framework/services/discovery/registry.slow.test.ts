@@ -74,6 +74,35 @@ describe('instances', () => {
     expect(traffic.names).toEqual([]);
   });
 
+  test('of many services are written and removed together', () => {
+    const { cluster, registry, traffic, children } = setUp();
+    const names = Array.from({ length: 20 }, (_, index) => `s${index}`);
+    const settleAll = () =>
+      cluster.until('all are written', () => names.every((name) => registry.isWritten(name)));
+    for (const name of names) registry.publish(entry(name, 1), {});
+    settleAll();
+    expect(names.map((name) => children(`/services/${name}`))).toEqual(names.map(() => ['t1']));
+    expect(children('/traefik/http/routers')).toHaveLength(20);
+    for (const name of names) registry.withdraw(name);
+    settleAll();
+    expect([children('/services'), children('/traefik/http')]).toEqual([[], ['middlewares']]);
+    expect(traffic.names.filter((name) => name === 'multi').length).toBeLessThan(12);
+  });
+
+  test('that share a failed write with a blocked service are written, and only that is reported', () => {
+    const { cluster, registry, settle, write, children, open } = setUp();
+    registry.publish(entry('first'), undefined);
+    settle('first');
+    write('create', { path: '/services/web', acl: foreignAcl, data: 'own' });
+    open('other').client.request('create', { path: '/services/db' }, () => undefined);
+    cluster.run(200);
+    const names = ['api', 'web', 'db', 'last'];
+    for (const name of names) registry.publish(entry(name, 1), undefined);
+    for (const name of names) settle(name);
+    expect(names.filter((name) => registry.listErrors(name).length > 0)).toEqual(['web']);
+    for (const name of ['api', 'db', 'last']) expect(children(`/services/${name}`)).toEqual(['t1']);
+  });
+
   test('are found by the recipe, and cannot be changed by clients', () => {
     const { cluster, registry, open, write } = setUp();
     // As Curator's cache does when it starts before the service.

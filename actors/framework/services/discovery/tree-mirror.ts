@@ -1,7 +1,7 @@
 /**
  * Keeps the system's znodes in a public subtree equal to a desired state. It reads the subtree on
- * first use, and then writes the differences, one multi at a time. Clients can interfere with these
- * paths, so a failed write only makes it read the subtree again.
+ * first use, and then writes the differences, one multi at a time, which may serve many groups.
+ * Clients can interfere with these paths, so a failed write only makes it read the subtree again.
  *
  * A *group* is the znodes under one name, such as those of one service. A group is *refused* if
  * another client's znode or ACL keeps it from being written. It is then retried only rarely, so
@@ -108,10 +108,8 @@ export class TreeMirror {
     this.isBusy = false;
     if (this.tree === undefined) this.scan();
     else {
-      for (const group of this.dirty) {
-        this.update(this.tree, group, guards);
-        if (this.isBusy) break;
-      }
+      const byGroup = this.collect(this.tree);
+      if (byGroup.size > 0) this.write(this.tree, byGroup, guards);
       // We run at the end of a turn, after its services have been reconciled. `onWritten` marks
       // services for another pass, so it needs a turn of its own.
       this.deps.clock.after(0, this.deps.onWritten);
@@ -155,26 +153,60 @@ export class TreeMirror {
       if (!this.errors.has(group)) this.dirty.add(group);
   }
 
-  private update(tree: KnownTree, group: string, guards: WriteGroup): void {
-    const desired = this.desired.get(group)?.(tree) ?? new Map();
-    const { changes, foreign, toTakeOver } = diffGroup(this.layout, tree, group, desired);
+  /**
+   * Returns the changes for the next multi, by group, and settles the groups on the way that need
+   * none. If the first group with changes must wait or take znodes over, that is started instead.
+   */
+  private collect(tree: KnownTree): Map<string, Change[]> {
+    const batch = new Map<string, Change[]>();
+    const room = { changes: CHANGES_PER_MULTI, bytes: BYTES_PER_MULTI };
     const waitMs =
       this.writtenAtMs + (this.layout.deleteDelayMs ?? 0) - this.deps.clock.monotonicMs();
-    // A client may have created a znode at one of our paths, which we then take over. A deletion
-    // waits only in Traefik's layout, because Traefik drops all routes if a znode vanishes while it
-    // reads the last change.
-    if (toTakeOver.length > 0) this.takeOver(group, toTakeOver);
-    else if (changes.at(-1)?.op === 'delete' && waitMs > 0) this.schedule(Math.ceil(waitMs));
-    else if (changes.length > 0) this.write(tree, group, changes, guards);
-    else {
-      const path =
-        foreign[0] ?? (desired.size > 0 ? this.findForeignEntry(tree, group) : undefined);
-      this.settle(
-        group,
-        path &&
-          `the znode ${path} belongs to another client, which controls its content: delete it, or use another name`,
-      );
+    for (const group of this.dirty) {
+      const desired = this.desired.get(group)?.(tree) ?? new Map();
+      const { changes, foreign, toTakeOver } = diffGroup(this.layout, tree, group, desired);
+      if (changes.length + toTakeOver.length === 0) {
+        const path =
+          foreign[0] ?? (desired.size > 0 ? this.findForeignEntry(tree, group) : undefined);
+        this.settle(
+          group,
+          path &&
+            `the znode ${path} belongs to another client, which controls its content: delete it, or use another name`,
+        );
+        continue;
+      }
+      // A deletion waits only in Traefik's layout, because Traefik drops all routes if a znode
+      // vanishes while it reads the last change.
+      const mustWait = changes.at(-1)?.op === 'delete' && waitMs > 0;
+      room.changes -= changes.length;
+      room.bytes -= changes.reduce((sum, change) => sum + measure(change), 0);
+      const mayJoin =
+        !mustWait &&
+        toTakeOver.length === 0 &&
+        Math.min(room.changes, room.bytes) >= 0 &&
+        this.isIndependent(group, changes);
+      if (mayJoin) {
+        batch.set(group, changes);
+        continue;
+      }
+      if (batch.size > 0) break;
+      // A client may have created a znode at one of our paths, which we then take over.
+      if (toTakeOver.length > 0) this.takeOver(group, toTakeOver);
+      else if (mustWait) this.schedule(Math.ceil(waitMs));
+      else batch.set(group, changes);
+      break;
     }
+    return batch;
+  }
+
+  /**
+   * Whether the changes can share a multi with other groups. A change of a common ancestor could
+   * conflict with theirs, and a group whose write has failed must show alone whether it is the cause.
+   */
+  private isIndependent(group: string, changes: readonly Change[]): boolean {
+    const prefixes = this.layout.parents.map((parent) => `${parent}/${group}/`);
+    const isOwn = ({ path }: Change) => prefixes.some((prefix) => `${path}/`.startsWith(prefix));
+    return !this.failures.has(group) && changes.every(isOwn);
   }
 
   /**
@@ -201,11 +233,13 @@ export class TreeMirror {
       );
   }
 
-  private write(tree: KnownTree, group: string, changes: Change[], guards: WriteGroup): void {
+  private write(tree: KnownTree, byGroup: ReadonlyMap<string, Change[]>, guards: WriteGroup): void {
     const { root, isShared, triggerPath } = this.layout;
+    const groups = [...byGroup.keys()];
+    const changes = [...byGroup.values()].flat();
     const batch = takeBatch(changes);
     const trigger: Change[] = [];
-    // Traefik watches only the root's children. So the group's last multi creates and deletes one,
+    // Traefik watches only the root's children. So a group's last multi creates and deletes one,
     // which makes Traefik read the tree again.
     if (triggerPath !== undefined && batch.length === changes.length)
       trigger.push(
@@ -222,11 +256,15 @@ export class TreeMirror {
     this.deps.client.request('multi', { operations: [...guards, ...operations] }, (result) => {
       this.inFlight = [];
       // A group that changes all the time must not starve the others.
-      this.dirty.delete(group);
-      this.dirty.add(group);
-      if (!result.ok) return this.onWriteFailed(group, result.error);
+      for (const group of groups) {
+        this.dirty.delete(group);
+        this.dirty.add(group);
+        if (result.ok) this.failures.delete(group);
+        else if (groups.length > 1) this.failures.set(group, 0);
+      }
+      if (!result.ok)
+        return groups.length > 1 ? this.scanAgain() : this.onWriteFailed(groups[0]!, result.error);
       for (const change of batch) applyChange(tree, change);
-      this.failures.delete(group);
       this.writtenAtMs = this.deps.clock.monotonicMs();
       this.schedule();
     });
@@ -267,10 +305,14 @@ export class TreeMirror {
   }
 }
 
+function measure({ path, data = '' }: Change): number {
+  return Buffer.byteLength(path) + Buffer.byteLength(data);
+}
+
 function takeBatch(changes: readonly Change[]): Change[] {
   let bytes = 0;
-  return changes.slice(0, CHANGES_PER_MULTI).filter(({ path, data = '' }, at) => {
-    bytes += Buffer.byteLength(path) + Buffer.byteLength(data);
+  return changes.slice(0, CHANGES_PER_MULTI).filter((change, at) => {
+    bytes += measure(change);
     return at === 0 || bytes <= BYTES_PER_MULTI;
   });
 }
