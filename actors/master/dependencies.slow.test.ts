@@ -47,6 +47,67 @@ describe('a task that runs when another', () => {
   });
 });
 
+describe('tasks with the same long list of dependencies', () => {
+  function withStage() {
+    const { cluster, master, agent } = started();
+    const stage = Array.from({ length: 20 }, (_, index) =>
+      cluster.submit({ name: `n${index}`, held: true }),
+    );
+    const kill = (...ids: string[]) => {
+      for (const taskId of ids) cluster.ask('task.kill', { taskId });
+      cluster.run(100);
+    };
+    const add = (when: 'ended' | 'finished', fields: Partial<SubmitInput> = {}) =>
+      cluster.submit({
+        name: 'next',
+        dependsOn: stage.map((taskId) => ({ taskId, when })),
+        ...fields,
+      });
+    const areBlocked = (...ids: string[]) =>
+      ids.map((id) => cluster.get(id).state === 'TASK_BLOCKED');
+    return { cluster, master, agent, stage, kill, add, areBlocked };
+  }
+
+  test.each([false, true])('start after the last one has ended (failover: %s)', (failsOver) => {
+    const { cluster, master, stage, kill, add, areBlocked } = withStage();
+    const [killed, changed, early] = [add('ended'), add('ended'), add('ended')];
+    kill(killed, ...stage.slice(2));
+    const late = add('ended');
+    cluster.ask('task.change', { taskId: changed, changes: { dependsOn: [early] } });
+    if (failsOver) cluster.failOver(master);
+    kill(stage[1]!);
+    expect(areBlocked(early, late, changed)).toEqual([true, true, true]);
+    kill(stage[0]!);
+    expect(areBlocked(early, late, changed)).toEqual([false, false, true]);
+    expect(cluster.get(killed).state).toBe('TASK_KILLED');
+    expect(cluster.crashes).toEqual([]);
+  });
+
+  test('all fail with the first that fails, unless any of them suffices', () => {
+    const { cluster, stage, kill, add } = withStage();
+    const ids = [add('finished'), add('finished', { dependsOnAny: true }), add('finished')];
+    kill(stage[7]!);
+    const failed = { state: 'TASK_ERROR', message: expect.stringContaining(stage[7]!) };
+    expect(ids.map((id) => cluster.get(id))).toMatchObject([
+      failed,
+      { state: 'TASK_BLOCKED' },
+      failed,
+    ]);
+  });
+
+  test('only those that were submitted since wait for one that was requeued', () => {
+    const { cluster, stage, kill, add, areBlocked } = withStage();
+    const before = add('ended');
+    kill(stage[0]!);
+    cluster.ask('task.requeue', { taskId: stage[0]!, evenIfEnded: true });
+    const after = add('ended');
+    kill(...stage.slice(1));
+    expect(areBlocked(before, after)).toEqual([false, true]);
+    kill(stage[0]!);
+    expect(areBlocked(after)).toEqual([false]);
+  });
+});
+
 test('a thousand dependencies', () => {
   const { cluster, agent } = started();
   agent.onLaunch = ({ attemptId }) => agent.finish(attemptId);

@@ -226,6 +226,8 @@ export const limits = {
   tasksLive: 200_000,
   /** The dependencies of all waiting and running tasks. Each takes the master about 300 bytes. */
   dependenciesLive: 2_000_000,
+  /** Tasks share an equal list of at least this many dependencies, and a repetition counts a quarter. */
+  dependenciesShared: 16,
   /** The dependencies of the ended tasks in the tree. Beyond it, the oldest are archived early. */
   dependenciesEnded: 1_000_000,
   dependenciesPerTask: 10_000,

@@ -13,6 +13,7 @@ Object.assign(limits, {
   tasksLive: 100,
   frameworks: 100,
   dependenciesLive: 20,
+  dependenciesShared: 4,
   serviceInstances: 60,
   configBytesTotal: 2_000,
 });
@@ -296,6 +297,20 @@ describe('the share of dependencies', () => {
     users.do('ada', 'task.change', change(3));
     users.do('ada', 'task.requeue', reopen);
     expect(fill(users, 'ada', addGated).names).toHaveLength(2);
+  });
+
+  test("counts a quarter for each repetition of a user's list, also under a new leader", () => {
+    const users = new MultiUserCluster({ masters: 2 });
+    const dependsOn = Array(4).fill(getGate(users));
+    const add: Add = (_, user, name) =>
+      users.ask(user, 'task.submit', held(name, { dependsOn })).error?.message;
+    const { names } = fill(users, 'ada', add);
+    expect(names).toHaveLength(7);
+    failOver(users);
+    expect(add(users, 'ada', 'more')).toMatch(/^ada would have 11 dependencies/);
+    expect(fill(users, 'eve', add).names).toHaveLength(5);
+    users.do('ada', 'task.bulk', { do: 'kill', owner: 'ada' });
+    expect(fill(users, 'ada', addGated).names).toHaveLength(10);
   });
 
   test('what is stored above it is recovered, and runs', () => {

@@ -47,16 +47,21 @@ describe('a job file', () => {
     expect(() => parseJob(text, 'job.json')).toThrowError(message);
   });
 
-  test('with more than a million dependencies is refused', () => {
+  test('may have a million dependencies, of which a repeated list counts a quarter', () => {
     const first = Array.from({ length: 1000 }, (_, index) => `a${index}`);
-    const stages = [
-      ...first.map((name) => task(name)),
-      ...first.map((name) => task(`b${name}`, ...first)),
-    ];
-    expect(parseJob(file(stages), 'job.json').tasks).toHaveLength(2000);
+    const second = Array.from({ length: 3997 }, (_, index) => task(`b${index}`, ...first));
+    const stages = [...first.map((name) => task(name)), ...second];
+    const { tasks } = parseJob(file(stages), 'job.json');
+    expect(tasks).toHaveLength(4997);
+    expect(tasks.at(-1)!.dependsOn).toEqual(first.map((name) => ({ task: name })));
     expect(() => parseJob(file([...stages, task('c', 'a0')]), 'job.json')).toThrowError(
-      /^job\.json: the tasks have 1000001 dependencies in all, but the limit is 1000000: put one task between/,
+      /^job\.json: the tasks have more than 1000000 dependencies in all.*: put one task between/,
     );
+  });
+
+  test('with a cycle through a repeated list is refused', () => {
+    const tasks = [task('a', 'b'), task('b', 'c'), task('c', 'b')];
+    expect(() => parseJob(file(tasks), 'job.json')).toThrowError('dependency cycle: b → c → b');
   });
 
   test('that does not exist is named in the error', () => {

@@ -3,9 +3,11 @@
  * file by name. The tasks are sorted topologically; submit.ts submits them.
  */
 
+import { createHash } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { limits } from '#protocol/core/limits.ts';
+import { weighRepeated } from '#protocol/tasks/dependency-weight.ts';
 import {
   buildJobFileSchema,
   jobDependencies,
@@ -25,6 +27,7 @@ export interface JobDependency extends Partial<Omit<Dependency, 'taskId'>> {
 export interface JobTask {
   readonly name: string;
   readonly request: Omit<SubmitInput, 'dependsOn'>;
+  /** Tasks with equal lists have the same array. */
   readonly dependsOn: readonly JobDependency[];
   /** Same syntax as `--secret`. */
   readonly secrets?: readonly string[];
@@ -50,32 +53,54 @@ export function parseJob(text: string, source: string): Job {
     throw badArgument(
       `${source}: ${formatIssues(file.error)}; a job is {"tasks": [{"name": …, "command": …}]}`,
     );
-  checkDependencyCount(file.data.tasks, source);
+  const lists = new DependencyLists(source);
   const tasks = file.data.tasks.map((raw, index) =>
-    readTask(raw, `${source}: tasks[${index}]`, dirname(source)),
+    readTask(raw, `${source}: tasks[${index}]`, dirname(source), lists),
   );
   return { tasks: sortTopologically(tasks, source) };
 }
 
-/** Runs before the tasks are parsed, which would copy each dependency. */
-function checkDependencyCount(tasks: readonly Record<string, unknown>[], source: string): void {
-  let count = 0;
-  for (const { dependsOn } of tasks) if (Array.isArray(dependsOn)) count += dependsOn.length;
-  if (count > limits.dependenciesPerJob)
+/** Parses each different `dependsOn` once, and counts the dependencies as the master will. */
+class DependencyLists {
+  private readonly source: string;
+  private readonly byDigest = new Map<string, readonly JobDependency[]>();
+  private weight = 0;
+
+  constructor(source: string) {
+    this.source = source;
+  }
+
+  read(written: unknown, label: string): readonly JobDependency[] {
+    const digest = createHash('sha256').update(JSON.stringify({ written })).digest('base64');
+    const known = this.byDigest.get(digest);
+    const list = known ?? readDependencies(written, label);
+    this.byDigest.set(digest, list);
+    this.weight += known ? weighRepeated(list) : list.length;
+    if (this.weight <= limits.dependenciesPerJob) return list;
     throw badArgument(
-      `${source}: the tasks have ${count} dependencies in all, but the limit is ${limits.dependenciesPerJob}: put one task between two stages, which waits for the first and for which the second waits, or make each stage an array`,
+      `${this.source}: the tasks have more than ${limits.dependenciesPerJob} dependencies in all, even if a repeated list counts a quarter: put one task between two stages, which waits for the first and for which the second waits, or make each stage an array`,
     );
+  }
 }
 
-function readTask(raw: Record<string, unknown>, where: string, directory: string): JobTask {
+function readDependencies(written: unknown, label: string): JobDependency[] {
+  const parsed = jobDependencies.safeParse(written);
+  if (!parsed.success) throw badArgument(`${label}: dependsOn: ${formatIssues(parsed.error)}`);
+  return parsed.data.map((one) => (typeof one === 'string' ? { task: one } : one));
+}
+
+function readTask(
+  raw: Record<string, unknown>,
+  where: string,
+  directory: string,
+  lists: DependencyLists,
+): JobTask {
   const { dependsOn, secrets, ...request } = raw;
   const label = `${where} (${JSON.stringify(raw.name)})`;
   if (raw.files !== undefined) request.files = readFiles(raw.files, label, directory);
   const parsed = submitRequest.safeParse(request);
   if (!parsed.success) throw badArgument(`${label}: ${formatIssues(parsed.error)}`);
-  const dependencies = jobDependencies.safeParse(dependsOn);
-  if (!dependencies.success)
-    throw badArgument(`${label}: dependsOn: ${formatIssues(dependencies.error)}`);
+  const dependencies = lists.read(dependsOn, label);
   const parsedSecrets = jobSecrets.safeParse(secrets);
   if (!parsedSecrets.success)
     throw badArgument(`${label}: secrets: ${formatIssues(parsedSecrets.error)}`);
@@ -83,7 +108,7 @@ function readTask(raw: Record<string, unknown>, where: string, directory: string
     ...(parsedSecrets.data.length > 0 && { secrets: parsedSecrets.data }),
     name: parsed.data.name,
     request: request as unknown as JobTask['request'],
-    dependsOn: dependencies.data.map((one) => (typeof one === 'string' ? { task: one } : one)),
+    dependsOn: dependencies,
   };
 }
 
@@ -106,6 +131,7 @@ function sortTopologically(tasks: readonly JobTask[], source: string): JobTask[]
     byName.set(task.name, task);
   }
   const ordered = new Set<JobTask>();
+  const orderedLists = new Set<JobTask['dependsOn']>();
   /**
    * The depth-first search stack. It is explicit because a dependency chain can be too long for
    * recursion.
@@ -113,7 +139,8 @@ function sortTopologically(tasks: readonly JobTask[], source: string): JobTask[]
   const stack: { readonly task: JobTask; readonly rest: Iterator<string> }[] = [];
   const onStack = new Set<JobTask>();
   const visit = (task: JobTask) => {
-    stack.push({ task, rest: task.dependsOn.map((one) => one.task).values() });
+    const unordered = orderedLists.has(task.dependsOn) ? [] : task.dependsOn;
+    stack.push({ task, rest: unordered.map((one) => one.task).values() });
     onStack.add(task);
   };
   for (const first of tasks) {
@@ -122,6 +149,7 @@ function sortTopologically(tasks: readonly JobTask[], source: string): JobTask[]
       const { task, rest } = last;
       const { value: name, done } = rest.next();
       if (done === true) {
+        orderedLists.add(task.dependsOn);
         stack.pop();
         onStack.delete(task);
         ordered.add(task);

@@ -105,8 +105,8 @@ export const blindMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/framework/tasks/lifecycle/dependency-tracker.ts',
-        find: 'task.openDependencies = open.length;',
-        replace: 'task.openDependencies = conditions.length - never.length;',
+        find: 'open: new Set(open),',
+        replace: 'open: new Set(conditions),',
       },
     ],
   },

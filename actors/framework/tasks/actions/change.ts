@@ -190,8 +190,11 @@ function validateNewDependencies(taskStore: TaskStore, task: Task, request: Task
       'dependsOn: too many are element-wise: depend on whole arrays instead',
     );
   validateDependencies(taskStore, request);
-  const growth = request.dependsOn.length - task.request.dependsOn.length;
-  taskStore.liveLimit.requireRoomForDependencies(task.owner, growth);
+  taskStore.liveLimit.requireRoomForDependencies(
+    task.owner,
+    request.dependsOn,
+    task.request.dependsOn,
+  );
   validateAcyclic(taskStore, task, request);
   for (const { taskId } of normalizeDependencies(request)) {
     const producer = taskStore.find(taskId as TaskId)!;

@@ -64,7 +64,7 @@ function validateReopening({ taskStore, clock }: ReopenDeps, task: Task): number
   validateTimes(request, clock.wallMs());
   // Otherwise a user could end a whole share of tasks, submit another, and reopen the first.
   taskStore.liveLimit.requireRoom(task.owner);
-  taskStore.liveLimit.requireRoomForDependencies(task.owner, request.dependsOn.length);
+  taskStore.liveLimit.requireRoomForDependencies(task.owner, request.dependsOn);
   if (!element?.array.chart.isFinal) return undefined;
   return requireArrayDependencies(taskStore, task, clock.wallMs());
 }

@@ -12,7 +12,7 @@ const NOW = 1_000_000;
 /**
  * Tasks ended one second apart, oldest first. `-` is running; `+` is pinned by a blocked dependent.
  */
-function createStore(tasks: string, dependsOn: TaskId[] = []): TaskStore {
+function createStore(tasks: string, getDependencies = (): TaskId[] => []): TaskStore {
   const taskStore = new TaskStore((name) => ({ name, allowance: 'all' }));
   [...tasks].forEach((kind, index) => {
     const value = kind === '-' ? 'running' : 'finished';
@@ -21,7 +21,10 @@ function createStore(tasks: string, dependsOn: TaskId[] = []): TaskStore {
       owner: 'local',
       order: index,
       submittedAtMs: 0,
-      request: { ...submitRequest.parse({ name: 't', command: 'true' }), dependsOn },
+      request: {
+        ...submitRequest.parse({ name: 't', command: 'true' }),
+        dependsOn: getDependencies(),
+      },
       chart: taskChart.restore({
         value,
         context: { attemptsLeft: 0, killRequested: false, held: false },
@@ -29,7 +32,6 @@ function createStore(tasks: string, dependsOn: TaskId[] = []): TaskStore {
       attempts: 1,
       history: [],
       endedAtMs: kind === '-' ? undefined : NOW - (tasks.length - index) * 1000,
-      openDependencies: 0,
       pins: kind === '+' ? 1 : 0,
     };
     taskStore.addRecovered(task);
@@ -59,7 +61,7 @@ test('many tasks are archived one batch at a time', () => {
 });
 
 test('the oldest tasks are due while the ended ones have too many dependencies', () => {
-  const taskStore = createStore('f'.repeat(102), Array(10_000).fill('other'));
+  const taskStore = createStore('f'.repeat(102), () => Array(10_000).fill('other'));
   const select = () => selectDueTasks(taskStore, { timeMs: 1e9, count: 1000 }, NOW).tasks;
   const due = select();
   expect(due.map(({ id }) => id)).toEqual(['t0', 't1']);

@@ -22,7 +22,7 @@ export function selectDueTasks(
   mustStay?: (task: Task) => boolean,
 ): { readonly tasks: readonly Task[]; readonly more: boolean } {
   let surplus = taskStore.endedCount - retention.count;
-  let surplusDependencies = taskStore.endedDependencies - limits.dependenciesEnded;
+  let surplusDependencies = taskStore.endedDependencies.usage.total - limits.dependenciesEnded;
   let bytes = 0;
   const tasks: Task[] = [];
   for (const task of taskStore.ended()) {
@@ -31,7 +31,11 @@ export function selectDueTasks(
     if (!expired && surplus <= 0 && surplusDependencies <= 0) break;
     if (tasks.length >= BATCH_TASKS_MAX || bytes >= BATCH_BYTES_MAX) return { tasks, more: true };
     surplus -= 1;
-    surplusDependencies -= task.request.dependsOn.length;
+    surplusDependencies += taskStore.endedDependencies.weigh(
+      task.owner,
+      task.request.dependsOn,
+      -1,
+    );
     if (!canArchive(task) || mustStay?.(task)) continue;
     tasks.push(task);
     bytes += estimateBytes(task);

@@ -358,7 +358,6 @@ export class ArrayController {
       holdCause: array.holdCause,
       attempts: 0,
       history: [],
-      openDependencies: 0,
       pins: 0,
     };
     array.array!.live.set(position, element);

@@ -3,7 +3,7 @@
 import type { CommitSlicer, WeightedSteps } from '#actors/core/commit-slicer.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import { normalizeDependencies, SAME_ELEMENT } from '#protocol/tasks/task-request.ts';
-import { type Condition, evaluateAll, getEndOfDelaysMs } from '../model/condition.ts';
+import { type Condition, evaluateAll, getEndOfDelaysMs, type Wait } from '../model/condition.ts';
 import { recordChanges } from '../model/request.ts';
 import type { Task, TransitionDetails } from '../model/task.ts';
 import type { TaskTransitions } from '../model/transitions.ts';
@@ -19,8 +19,12 @@ export interface DependencyTrackerDeps {
 
 export class DependencyTracker {
   private readonly deps: DependencyTrackerDeps;
-  /** The dependencies that each task keeps in the tree, so that a new leader finds them. */
-  private readonly pinned = new Map<Task, readonly Condition[]>();
+  /** Of each blocked task. A wait keeps its dependencies in the tree, so that a new leader finds them. */
+  private readonly waits = new Map<Task, Wait>();
+  /** The undecided wait that a further task with the same list may join. */
+  private readonly joinable = new Map<Wait['list'], Wait>();
+  /** The dependencies that a task keeps in the tree although it is not blocked. */
+  private readonly kept = new Map<Task, readonly Task[]>();
   /** Tasks whose dependents must be re-evaluated. A work list avoids recursion on long chains. */
   private readonly worklist = new Set<Task>();
 
@@ -31,20 +35,34 @@ export class DependencyTracker {
   /** Evaluates a blocked task's dependencies: fails it, unblocks it, or leaves it waiting. */
   track(task: Task, details: TransitionDetails): void {
     this.release(task);
+    const { dependsOn: list, dependsOnAny: isAny = false } = task.request;
     const conditions = resolveConditions(this.deps.taskStore, task.request);
-    const { verdict, open, never } = evaluateAll(conditions, task.request.dependsOnAny);
-    if (verdict === 'never') {
-      this.fail(task, never[0]!.describeFailure());
-      return;
+    const { verdict, open, never } = evaluateAll(conditions, isAny);
+    if (verdict === 'never') this.fail(task, never[0]!.describeFailure());
+    else if (verdict === 'met') {
+      this.keep(task, conditions);
+      this.unblock(task, getEndOfDelaysMs(conditions, isAny, details.atMs), details);
+    } else {
+      const wait = this.share({ list, isAny, conditions, open: new Set(open), tasks: new Set() });
+      wait.tasks.add(task);
+      this.waits.set(task, wait);
     }
-    this.pin(task, conditions);
-    task.openDependencies = open.length;
-    if (verdict === 'met') this.unblock(task, details);
-    else
-      for (const condition of open) {
-        condition.on.dependents ??= new Map();
-        condition.on.dependents.set(condition, task);
-      }
+  }
+
+  /**
+   * Returns an equal wait if there is one, and otherwise starts this one. The same list does not
+   * suffice: a dependency that the earlier tasks have seen end may have been requeued since.
+   */
+  private share(wait: Wait): Wait {
+    const earlier = this.joinable.get(wait.list);
+    if (earlier !== undefined && isEqual(earlier, wait)) return earlier;
+    this.joinable.set(wait.list, wait);
+    for (const { on } of wait.conditions) on.pins += 1;
+    for (const condition of wait.open) {
+      condition.on.dependents ??= new Map();
+      condition.on.dependents.set(condition, wait);
+    }
+    return wait;
   }
 
   /** Resumes tracking a recovered task. `unreadable` has the ids of tasks with corrupt znodes. */
@@ -52,7 +70,7 @@ export class DependencyTracker {
     const { taskStore, clock } = this.deps;
     if (task.chart.value !== 'blocked') {
       if (task.request.dependsOn.length > 0)
-        this.pin(task, resolveConditions(taskStore, task.request).filter(isNeededLater));
+        this.keep(task, resolveConditions(taskStore, task.request));
       return;
     }
     const corrupt = normalizeDependencies(task.request).find(({ taskId }) =>
@@ -79,54 +97,67 @@ export class DependencyTracker {
   private *resolveMarked(): WeightedSteps {
     for (const ended of this.worklist) {
       this.worklist.delete(ended);
-      const { dependents = new Map<Condition, Task>() } = ended;
-      for (const [condition, task] of dependents) {
-        if (this.resolve(task, condition)) dependents.delete(condition);
-        yield task.chart.value === 'blocked' ? 0 : 1;
+      const { dependents = new Map<Condition, Wait>() } = ended;
+      for (const [condition, wait] of dependents) {
+        yield* this.resolve(wait, condition);
+        yield 0;
       }
-      if (dependents.size === 0) ended.dependents = undefined;
+      if (ended.dependents?.size === 0) ended.dependents = undefined;
+    }
+  }
+
+  /** Unblocks or fails the tasks, if this condition decides their wait. */
+  private *resolve(wait: Wait, condition: Condition): WeightedSteps {
+    const verdict = condition.evaluate();
+    if (verdict === 'open') return;
+    wait.open.delete(condition);
+    condition.on.dependents?.delete(condition);
+    if (wait.open.size > 0 && verdict !== (wait.isAny ? 'met' : 'never')) return;
+    this.close(wait);
+    const { clock } = this.deps;
+    const failure = verdict === 'never' ? condition.describeFailure() : undefined;
+    const readyAtMs = failure ? 0 : getEndOfDelaysMs(wait.conditions, wait.isAny, clock.wallMs());
+    // A task that is killed or changed between two slices leaves the set.
+    for (const task of wait.tasks) {
+      if (failure !== undefined) this.fail(task, failure);
+      else this.unblock(task, readyAtMs, { atMs: clock.wallMs() });
+      yield 1;
     }
   }
 
   /** Releases the pins of a task that is no longer blocked. Element-wise dependencies and artifact producers stay pinned until it ends. */
   unpin(task: Task): void {
-    const conditions = this.release(task);
-    if (conditions !== undefined && !task.chart.isFinal)
-      this.pin(task, conditions.filter(isNeededLater));
+    const wait = this.waits.get(task);
+    if (wait === undefined && !task.chart.isFinal) return;
+    this.release(task);
+    if (wait !== undefined && !task.chart.isFinal) this.keep(task, wait.conditions);
   }
 
-  /** Stops watching and pinning the task's dependencies, and returns them. */
-  private release(task: Task): readonly Condition[] | undefined {
-    const conditions = this.pinned.get(task);
-    // The task is new, has no dependencies, or has released them at an earlier transition.
-    if (conditions === undefined) return undefined;
-    this.pinned.delete(task);
-    for (const condition of conditions) {
-      condition.on.pins -= 1;
-      condition.on.dependents?.delete(condition);
-    }
-    return conditions;
+  /** Stops watching and pinning the task's dependencies. */
+  private release(task: Task): void {
+    for (const on of this.kept.get(task) ?? []) on.pins -= 1;
+    this.kept.delete(task);
+    const wait = this.waits.get(task);
+    if (wait === undefined) return;
+    this.waits.delete(task);
+    wait.tasks.delete(task);
+    if (wait.tasks.size > 0) return;
+    this.close(wait);
+    for (const { on } of wait.conditions) on.pins -= 1;
   }
 
-  /** The delays of the satisfied dependencies become the task's begin time. */
-  private unblock(task: Task, details: TransitionDetails): void {
-    const { dependsOnAny, beginAtMs = 0 } = task.request;
-    const readyAtMs = getEndOfDelaysMs(this.pinned.get(task) ?? [], dependsOnAny, details.atMs);
+  /** Stops watching the dependencies, and lets no further task join. */
+  private close(wait: Wait): void {
+    if (this.joinable.get(wait.list) === wait) this.joinable.delete(wait.list);
+    for (const condition of wait.open) condition.on.dependents?.delete(condition);
+    wait.open.clear();
+  }
+
+  /** `readyAtMs`, the end of the satisfied dependencies' delays, becomes the task's begin time. */
+  private unblock(task: Task, readyAtMs: number, details: TransitionDetails): void {
+    const { beginAtMs = 0 } = task.request;
     if (readyAtMs > beginAtMs) task.request = recordChanges(task, { beginAtMs: readyAtMs });
     this.deps.lifecycle.unblock(task, details);
-  }
-
-  /** Returns false if the task still waits for this condition. */
-  private resolve(task: Task, condition: Condition): boolean {
-    // The task was killed, or another of its dependencies has already decided the outcome.
-    if (task.chart.value !== 'blocked') return true;
-    const verdict = condition.evaluate();
-    if (verdict === 'open') return false;
-    const isDecisive = verdict === (task.request.dependsOnAny ? 'met' : 'never');
-    if (--task.openDependencies > 0 && !isDecisive) return true;
-    if (verdict === 'never') this.fail(task, condition.describeFailure());
-    else this.unblock(task, { atMs: this.deps.clock.wallMs() });
-    return true;
   }
 
   private fail(task: Task, message: string): void {
@@ -138,10 +169,22 @@ export class DependencyTracker {
     });
   }
 
-  private pin(task: Task, conditions: readonly Condition[]): void {
-    for (const { on } of conditions) on.pins += 1;
-    if (conditions.length > 0) this.pinned.set(task, conditions);
+  private keep(task: Task, conditions: readonly Condition[]): void {
+    const needed = conditions.filter(isNeededLater).map(({ on }) => on);
+    for (const on of needed) on.pins += 1;
+    if (needed.length > 0) this.kept.set(task, needed);
   }
+}
+
+function isEqual(a: Wait, b: Wait): boolean {
+  return (
+    a.isAny === b.isAny &&
+    a.conditions.length === b.conditions.length &&
+    a.conditions.every((one, index) => {
+      const other = b.conditions[index]!;
+      return one.hasProgressOf(other) && a.open.has(one) === b.open.has(other);
+    })
+  );
 }
 
 function isNeededLater({ dependency, on }: Condition): boolean {

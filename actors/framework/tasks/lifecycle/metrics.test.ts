@@ -22,7 +22,6 @@ function taskIn(value: TaskPhase, queue = 'default', more: Partial<Task> = {}): 
     }),
     attempts: 1,
     history: [],
-    openDependencies: 0,
     pins: 0,
     ...more,
   };

@@ -171,7 +171,6 @@ export class TaskLifecycle implements TaskTransitions {
     const details = { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' } as const;
     task.requeues &&= { causes: task.requeues.causes };
     if (task.attempt !== undefined) recordRequeue(task, details);
-    task.openDependencies = 0;
     task.failedOn = task.wasMoved = task.endedUnblocked = undefined;
     task.restarts = (task.restarts ?? 0) + 1;
     this.leases.track(task);

@@ -1,8 +1,17 @@
 /** Evaluates one dependency of a task. */
 import { type Indices, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
-import { type Dependency, SAME_ELEMENT } from '#protocol/tasks/task-request.ts';
+import { type Dependency, SAME_ELEMENT, type TaskRequest } from '#protocol/tasks/task-request.ts';
 import { countUncreated } from './array-progress.ts';
 import type { Task } from './task.ts';
+
+/** Blocked tasks that have the same list of dependencies, and wait for the same entries of it. */
+export interface Wait {
+  readonly list: TaskRequest['dependsOn'];
+  readonly isAny: boolean;
+  readonly conditions: readonly Condition[];
+  readonly open: Set<Condition>;
+  readonly tasks: Set<Task>;
+}
 
 /** One entry of `dependsOn`, resolved to the task that it refers to. */
 export class Condition {
@@ -43,6 +52,15 @@ export class Condition {
     const { attempt, endedAtMs } = this.on;
     const startedAtMs = when === 'started' ? attempt?.stagedAtMs : undefined;
     return (startedAtMs ?? endedAtMs ?? nowMs) + delaySeconds * 1000;
+  }
+
+  /** For two evaluated conditions of one entry: whether they have seen the same elements end. */
+  hasProgressOf(other: Condition): boolean {
+    return (
+      this.on === other.on &&
+      this.ended === other.ended &&
+      this.unsuccessfulIndex === other.unsuccessfulIndex
+    );
   }
 
   get name(): string {

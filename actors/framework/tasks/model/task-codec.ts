@@ -20,6 +20,7 @@ import { storedTask, storedTaskState } from '#protocol/znodes/stored-records.ts'
 import { type ArrayNode, ArrayProgress } from './array-progress.ts';
 import { type TaskPhase, taskChart } from './chart.ts';
 import { applyChanges, buildElementRequest } from './request.ts';
+import { shareDependencies } from './shared-dependencies.ts';
 import type { SealedPayload } from './submission.ts';
 import type { ArrayElement, StoredTaskFields, Task } from './task.ts';
 
@@ -179,12 +180,16 @@ export function toStateNode(task: Task): TaskStateNode {
 
 /** Throws SyntaxError or BAD_REQUEST if the data is corrupt. */
 export function decodeTaskState(state: Uint8Array): TaskStateNode {
-  return decodeStored(state, storedTaskState);
+  const decoded: TaskStateNode = decodeStored(state, storedTaskState);
+  shareDependencies(decoded.changes);
+  return decoded;
 }
 
 /** Leaves the variables encrypted. Throws as `decodeTaskState`. */
 export function decodeTaskNode(node: Uint8Array): TaskNode {
-  return decodeStored(node, storedTask);
+  const decoded: TaskNode = decodeStored(node, storedTask);
+  shareDependencies(decoded.request);
+  return decoded;
 }
 
 /**
@@ -245,7 +250,6 @@ export function restoreTask(
     hasStateZnode: state !== undefined,
     storedLaunches: stored.launches,
     requestState: undefined,
-    openDependencies: 0,
     pins: 0,
   };
 }

@@ -18,7 +18,7 @@ import type {
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { ArrayProgress } from './array-progress.ts';
 import type { TaskChart, TaskEventType } from './chart.ts';
-import type { Condition } from './condition.ts';
+import type { Condition, Wait } from './condition.ts';
 import type { SealedPayload } from './submission.ts';
 
 /** The current or last attempt of a task. */
@@ -145,8 +145,7 @@ export interface Task extends StoredTaskFields {
   /** Set while the task has a resource request. Only lifecycle/resource-requests.ts uses it. */
   requestState?: 'unsent' | 'sent' | undefined;
   /** The tasks that wait for this one, by condition. */
-  dependents?: Map<Condition, Task>;
-  openDependencies: number;
+  dependents?: Map<Condition, Wait>;
   /** The number of dependents and pending notifications that keep this task from being archived. */
   pins: number;
   /** Read from a record of the history that no longer has the script, environment and files. */

@@ -35,7 +35,6 @@ function createStore(...ids: string[]): TaskStore {
       chart: createTaskChart(1),
       attempts: 0,
       history: [],
-      openDependencies: 0,
       pins: 0,
     });
   return taskStore;

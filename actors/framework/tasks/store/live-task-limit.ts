@@ -4,6 +4,7 @@ import { type Holder, OwnerCounts, SharedLimit } from '#actors/shared/auth/share
 import type { Problem } from '#protocol/cluster/problems.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import { DependencyCounts, type DependencyList } from '../model/shared-dependencies.ts';
 import type { Task } from '../model/task.ts';
 
 const liveTaskLimit = new SharedLimit({
@@ -24,7 +25,7 @@ export class LiveTaskLimit {
   readonly secretSets = new Map<string, { readonly owner: string; readonly tasks: number }>();
   readonly withNamedSecrets = new Set<Task>();
   readonly counts = new OwnerCounts();
-  private readonly dependencies = new OwnerCounts();
+  private readonly dependencies = new DependencyCounts();
   private readonly getHolder: (owner: string) => Holder;
 
   constructor(getHolder: (owner: string) => Holder) {
@@ -37,7 +38,7 @@ export class LiveTaskLimit {
     if (change < 0) this.withNamedSecrets.delete(task);
     else if (request.namedSecrets !== undefined) this.withNamedSecrets.add(task);
     this.counts.add(owner, change * getWeight(array));
-    this.dependencies.add(owner, change * request.dependsOn.length);
+    this.dependencies.add(owner, request.dependsOn, change);
     const id = payload?.secretsId;
     if (id === undefined) return;
     const tasks = (this.secretSets.get(id)?.tasks ?? 0) + change;
@@ -47,7 +48,8 @@ export class LiveTaskLimit {
 
   /** Call when the request of a live task has been replaced. */
   countChange({ owner, request }: Task, before: TaskRequest): void {
-    this.dependencies.add(owner, request.dependsOn.length - before.dependsOn.length);
+    this.dependencies.add(owner, before.dependsOn, -1);
+    this.dependencies.add(owner, request.dependsOn, 1);
   }
 
   /** An element has at most the dependencies of its array. */
@@ -55,7 +57,7 @@ export class LiveTaskLimit {
     const holder = this.getHolder(owner);
     return (
       liveTaskLimit.hasRoom(this.counts, holder) &&
-      dependencyLimit.hasRoom(this.dependencies, holder, request.dependsOn.length)
+      dependencyLimit.hasRoom(this.dependencies.usage, holder, request.dependsOn.length)
     );
   }
 
@@ -63,18 +65,25 @@ export class LiveTaskLimit {
   requireRoom(owner: string, request?: TaskRequest, usesReserve = false): void {
     const holder: Holder = usesReserve ? { name: owner, allowance: 'all' } : this.getHolder(owner);
     liveTaskLimit.require(this.counts, holder, getWeight(request?.array));
-    dependencyLimit.require(this.dependencies, holder, request?.dependsOn.length ?? 0);
+    const weight = this.dependencies.weigh(owner, request?.dependsOn ?? [], 1);
+    dependencyLimit.require(this.dependencies.usage, holder, weight);
   }
 
-  /** Throws TOO_MANY_REQUESTS. */
-  requireRoomForDependencies(owner: string, amount: number): void {
-    dependencyLimit.require(this.dependencies, this.getHolder(owner), amount);
+  /** Throws TOO_MANY_REQUESTS. `replaced` is the list that a live task has now. */
+  requireRoomForDependencies(
+    owner: string,
+    list: DependencyList,
+    replaced: DependencyList = [],
+  ): void {
+    const growth =
+      this.dependencies.weigh(owner, list, 1) + this.dependencies.weigh(owner, replaced, -1);
+    dependencyLimit.require(this.dependencies.usage, this.getHolder(owner), growth);
   }
 
   listProblems(): Iterable<Problem> {
     return [
       ...liveTaskLimit.listProblems('tasks', this.counts, this.getHolder),
-      ...dependencyLimit.listProblems('dependencies', this.dependencies, this.getHolder),
+      ...dependencyLimit.listProblems('dependencies', this.dependencies.usage, this.getHolder),
     ];
   }
 }

@@ -25,7 +25,6 @@ function createTask(id: string, value: TaskPhase): Task {
     }),
     attempts: 0,
     history: [],
-    openDependencies: 0,
     pins: 0,
     hasStateZnode: true,
   };

@@ -14,6 +14,7 @@ import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { countUncreated } from '../model/array-progress.ts';
 import { isUserKey, TASK_REFERENCE } from '../model/identity.ts';
+import { DependencyCounts } from '../model/shared-dependencies.ts';
 import { withoutContent } from '../model/submission.ts';
 import { getLastNumber, getSubmittedTask, type Task } from '../model/task.ts';
 import { buildDeleteWrites, buildWrites, type StateEncoder } from '../model/task-codec.ts';
@@ -39,7 +40,7 @@ type Changes = Map<TaskId, Put | { task: Orphan; kind: 'removed' }>;
 export class TaskStore {
   readonly liveLimit: LiveTaskLimit;
   /** The entries of `dependsOn` in the ended tasks, which take memory until those are archived. */
-  endedDependencies = 0;
+  readonly endedDependencies = new DependencyCounts();
   private readonly tasks = new Map<TaskId, Task>();
   readonly listIndex = new ListIndex(this.tasks);
   /** Without array elements, which have the number of their array. */
@@ -319,14 +320,14 @@ export class TaskStore {
   /** Returns whether the task had ended. */
   private forgetEnd(task: Task): boolean {
     if (!this.endedTasks.delete(task)) return false;
-    this.endedDependencies -= task.request.dependsOn.length;
+    this.endedDependencies.add(task.owner, task.request.dependsOn, -1);
     return true;
   }
 
   private recordEnd(task: Task): void {
     if (!this.endedTasks.has(task)) {
       this.liveLimit.count(task, -1);
-      this.endedDependencies += task.request.dependsOn.length;
+      this.endedDependencies.add(task.owner, task.request.dependsOn, 1);
     }
     this.endedTasks.add(task);
     this.liveArrays.delete(task);

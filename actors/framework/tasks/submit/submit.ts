@@ -14,6 +14,7 @@ import { ArrayProgress } from '../model/array-progress.ts';
 import { createTaskChart } from '../model/chart.ts';
 import { assignTaskId, hashRequest } from '../model/identity.ts';
 import { validateTimes } from '../model/request.ts';
+import { shareDependencies } from '../model/shared-dependencies.ts';
 import type { SealedRequest, Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { validateDependencies } from '../store/dependencies.ts';
@@ -74,6 +75,7 @@ export function submitTask(
     deps.getRecordBytesMax(),
   );
   validateDependencies(taskStore, request);
+  shareDependencies(request);
   lifecycle.leases.requireLive({ request });
   taskStore.liveLimit.requireRoom(owner, request, usesReserve);
   const atMs = clock.wallMs();
@@ -98,7 +100,6 @@ export function submitTask(
     attempts: 0,
     history: [],
     requestState: undefined,
-    openDependencies: 0,
     pins: 0,
   };
   if (task.array !== undefined) task.array.artifacts = artifacts;
