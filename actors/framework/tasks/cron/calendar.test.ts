@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { Calendar } from './calendar.ts';
 
@@ -22,4 +24,22 @@ test.each([
     atMs = calendar.after(atMs)!;
     expect(new Date(atMs).toISOString()).toBe(`2027-${time}:00.000Z`);
   }
+});
+
+test('many calendars take little memory, and each keeps its own times and zone', () => {
+  setFlagsFromString('--expose-gc');
+  const readHeapBytes = () => {
+    runInNewContext('gc')();
+    return process.memoryUsage().heapUsed;
+  };
+  const beforeBytes = readHeapBytes();
+  const calendars = Array.from(
+    { length: 120 },
+    (_, index) => new Calendar(`${index % 60} 9 * * *`, index < 60 ? 'UTC' : 'Asia/Tokyo'),
+  );
+  expect(readHeapBytes() - beforeBytes).toBeLessThan(120 * 40_000);
+  const fromMs = Date.parse('2026-12-31T23:00Z');
+  expect(calendars.map((calendar) => (calendar.after(fromMs)! - fromMs) / 60_000)).toEqual(
+    calendars.map((_, index) => (index < 60 ? 600 + index : index)),
+  );
 });

@@ -18,17 +18,26 @@ const FIELD_RANGES = [
 
 const DAY_MS = 86_400_000;
 
+interface Crons {
+  readonly zoned: Cron;
+  /** For fixed times: the same schedule without a zone, which also yields skipped local times. */
+  readonly local: Cron | undefined;
+}
+
+/** A Cron takes 80 kB for its table of years, so only those of the last used calendar are kept. */
+let lastUsed: { readonly calendar: Calendar; readonly crons: Crons } | undefined;
+/** By the zone's name in lower case. Each takes 30 kB. */
+const zoneFormats = new Map<string, Intl.DateTimeFormat>();
+
 export class Calendar {
   /** Whether it names times of day, rather than a period such as every 15 minutes. */
   readonly hasFixedTimes: boolean;
-  private readonly cron: Cron;
-  /** For fixed times: the same schedule without a zone, which also yields skipped local times. */
-  private readonly localCron: Cron | undefined;
+  private readonly createCrons: () => Crons;
   private readonly zone: Intl.DateTimeFormat;
 
   /** Throws BAD_REQUEST for an invalid expression or time zone. */
   constructor(expression: string, timeZone: string) {
-    this.zone = createZoneFormat(timeZone);
+    this.zone = getZoneFormat(timeZone);
     const invalid = (reason: string) =>
       new MesozooError(
         'BAD_REQUEST',
@@ -50,9 +59,12 @@ export class Calendar {
       });
     const isFixed = fields.slice(0, 2).every((field) => /^\d/.test(field));
     this.hasFixedTimes = isFixed || /^@(?!hourly)/i.test(expression.trim());
+    this.createCrons = () => ({
+      zoned: createCron(timeZone),
+      local: isFixed ? createCron('UTC') : undefined,
+    });
     try {
-      this.cron = createCron(timeZone);
-      this.localCron = isFixed ? createCron('UTC') : undefined;
+      this.getCrons();
     } catch (error) {
       throw invalid((error as Error).message.replace(/^Cron\w*: |\.$/g, ''));
     }
@@ -60,7 +72,12 @@ export class Calendar {
 
   /** Returns the first due time after `wallMs`, or undefined if there is none. */
   after(wallMs: number): number | undefined {
-    return this.findMidnightCatchUp(wallMs) ?? findNextRun(this.cron, wallMs);
+    return this.findMidnightCatchUp(wallMs) ?? findNextRun(this.getCrons().zoned, wallMs);
+  }
+
+  private getCrons(): Crons {
+    if (lastUsed?.calendar !== this) lastUsed = { calendar: this, crons: this.createCrons() };
+    return lastUsed.crons;
   }
 
   /**
@@ -68,8 +85,8 @@ export class Calendar {
    * America/Nuuk. Croner makes up a skipped time only within the same day.
    */
   private findMidnightCatchUp(wallMs: number): number | undefined {
-    const localMs =
-      this.localCron && findNextRun(this.localCron, wallMs + this.getOffsetMs(wallMs));
+    const { local } = this.getCrons();
+    const localMs = local && findNextRun(local, wallMs + this.getOffsetMs(wallMs));
     if (localMs === undefined) return undefined;
     const localMidnightMs = (Math.floor(localMs / DAY_MS) + 1) * DAY_MS;
     const midnightMs = localMidnightMs - this.getOffsetMs(localMidnightMs + DAY_MS);
@@ -113,9 +130,12 @@ function normalizeField(field: string, range: readonly [number, number] | undefi
   return field.split(',').map(normalizeTerm).join();
 }
 
-function createZoneFormat(timeZone: string): Intl.DateTimeFormat {
+function getZoneFormat(timeZone: string): Intl.DateTimeFormat {
+  const key = timeZone.toLowerCase();
   try {
-    return new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' });
+    if (!zoneFormats.has(key))
+      zoneFormats.set(key, new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }));
+    return zoneFormats.get(key)!;
   } catch {
     throw new MesozooError(
       'BAD_REQUEST',
