@@ -23,7 +23,7 @@ import { createElection } from './election.ts';
 import { joinGroup, watchGroup } from './group.ts';
 import { type ContenderFactory, createLock, createReadLock, createWriteLock } from './lock.ts';
 import type { PresenceHandlers } from './presence.ts';
-import { Queue } from './queue.ts';
+import { Queue, type QueueCache } from './queue.ts';
 import { createSemaphore } from './semaphore.ts';
 import { discover, Registration, type ServiceInstance } from './services.ts';
 import { type ConfigHandlers, type ConfigSchema, SharedConfig } from './shared-config.ts';
@@ -160,6 +160,7 @@ function wrapBarrier(deps: RecipeDeps, path: string) {
 }
 
 function wrapQueue(deps: RecipeDeps, path: string) {
+  const cache: QueueCache = {};
   return {
     put: (data: string | Uint8Array, options?: { readonly priority?: number } & Abortable) =>
       runSteps<void>(deps, options, (steps, done) =>
@@ -167,11 +168,11 @@ function wrapQueue(deps: RecipeDeps, path: string) {
       ),
     poll: ({ signal }: Abortable = {}) =>
       runSteps<Uint8Array | undefined>(deps, { signal, graceMs: REMOVAL_GRACE_MS }, (steps, done) =>
-        new Queue(steps, path).poll(done),
+        new Queue(steps, path, cache).poll(done),
       ),
     take: ({ signal }: Abortable = {}) =>
       runSteps<Uint8Array>(deps, { signal, graceMs: REMOVAL_GRACE_MS }, (steps, done) =>
-        new Queue(steps, path).take(done),
+        new Queue(steps, path, cache).take(done),
       ),
   };
 }

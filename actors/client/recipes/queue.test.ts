@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { scaleCases } from '#tests/long-form.ts';
 import type { Result } from '../contract.ts';
 import { toText } from './common.ts';
@@ -34,6 +34,36 @@ describe('a queue against three real coords', () => {
       cluster.until('it is answered', () => taken.length === each);
     }
     expect(taken).toEqual(['urgent', 'one', 'two', 'three', 'nothing']);
+  });
+
+  test('is listed again only after an entry was added, or many were taken by others', () => {
+    const { cluster, taken, note, open, write } = setUp();
+    const add = (name: string) => write('create', { path: `/queue/entry-${name}`, data: name });
+    const name = (index: number) => `100-${String(index).padStart(10, '0')}`;
+    const remove = (index: number) => write('delete', { path: `/queue/entry-${name(index)}` });
+    write('create', { path: '/queue' });
+    for (let index = 0; index < 16; index++) add(name(index));
+    const program = open('a');
+    const request = vi.spyOn(program.client, 'request');
+    const queue = new Queue(program, '/queue');
+    const take = () => {
+      cluster.run(50);
+      queue.take(note);
+      cluster.until('it is answered', () => taken.length > 0);
+      return [taken.pop(), request.mock.calls.filter(([kind]) => kind === 'children').length];
+    };
+    expect([take(), take()]).toEqual([
+      [name(0), 1],
+      [name(1), 1],
+    ]);
+    remove(2);
+    expect(take()).toEqual([name(3), 1]);
+    // The number of children stays the same.
+    remove(4);
+    add('001-0000000016');
+    expect(take()).toEqual(['001-0000000016', 2]);
+    for (let index = 5; index < 15; index++) remove(index);
+    expect(take()).toEqual([name(15), 3]);
   });
 
   test('works across wraparound of the sequence number', () => {

@@ -18,13 +18,32 @@ import { compareSequences, parseSequence } from './wait-queue.ts';
 const PRIORITY_DEFAULT = 100;
 const ENTRY = /^entry-(\d{3})-/;
 
+/** If other consumers have taken more entries of a listing, a new one is cheaper than trying each. */
+const GONE_MAX = 8;
+
+interface Listing {
+  /** Identifies the queue's znode, and the number of children that were ever created in it. */
+  readonly version: string;
+  /** In dequeue order. */
+  readonly names: readonly string[];
+  /** The entries before this index are gone. */
+  next: number;
+}
+
+/** Lets the `Queue` objects of one path and session share their last listing. */
+export interface QueueCache {
+  listing?: Listing;
+}
+
 export class Queue {
   private readonly deps: RecipeDeps;
   private readonly path: string;
+  private readonly cache: QueueCache;
 
-  constructor(deps: RecipeDeps, path: string) {
+  constructor(deps: RecipeDeps, path: string, cache: QueueCache = {}) {
     this.deps = deps;
     this.path = path;
+    this.cache = cache;
   }
 
   /**
@@ -54,13 +73,31 @@ export class Queue {
    * error an entry may have been removed and its data lost.
    */
   poll(done: (result: Result<Uint8Array | undefined>) => void): void {
-    // List the children every time: a more urgent entry may have been added.
-    listChildren(this.deps, this.path, (names) => {
-      if (!names.ok) {
-        done(names);
-        return;
-      }
-      this.takeFirst(sortEntries(names.value), 0, done);
+    this.list((listing) => {
+      if (listing.ok) this.takeFirst(listing.value, listing.value.next, done);
+      else done(listing);
+    });
+  }
+
+  /** The last listing serves until an entry is added, because that one may be more urgent. */
+  private list(done: (result: Result<Listing>) => void): void {
+    requestWithRetry(this.deps, 'exists', { path: this.path }, (found) => {
+      if (!found.ok) return done(found);
+      const { czxid, cversion = 0, numChildren = 0 } = found.value.stat ?? {};
+      // A creation adds 1 to both numbers. A deletion adds 1 to the first, and -1 to the second.
+      const version = `${czxid} ${cversion + numChildren}`;
+      if (numChildren === 0) this.cache.listing = { version, names: [], next: 0 };
+      const { listing } = this.cache;
+      if (
+        listing?.version === version &&
+        listing.names.length - listing.next <= numChildren + GONE_MAX
+      )
+        return done({ ok: true, value: listing });
+      listChildren(this.deps, this.path, (names) => {
+        if (!names.ok) return done(names);
+        this.cache.listing = { version, names: sortEntries(names.value), next: 0 };
+        done({ ok: true, value: this.cache.listing });
+      });
     });
   }
 
@@ -74,11 +111,12 @@ export class Queue {
   }
 
   private takeFirst(
-    names: readonly string[],
+    listing: Listing,
     index: number,
     done: (result: Result<Uint8Array | undefined>) => void,
   ): void {
-    const name = names[index];
+    listing.next = Math.max(listing.next, index);
+    const name = listing.names[index];
     if (name === undefined) {
       done({ ok: true, value: undefined });
       return;
@@ -87,14 +125,16 @@ export class Queue {
     requestWithRetry(this.deps, 'get', { path }, (found) => {
       if (!found.ok) {
         // Another consumer has taken this entry since we listed it.
-        if (found.error.code === 'NO_NODE') this.takeFirst(names, index + 1, done);
+        if (found.error.code === 'NO_NODE') this.takeFirst(listing, index + 1, done);
         else done(found);
         return;
       }
       // Not retried: NO_NODE on a retry would not reveal which consumer got the entry.
       this.deps.client.request('delete', { path }, (deleted) => {
-        if (deleted.ok) done({ ok: true, value: found.value.data as Uint8Array });
-        else if (deleted.error.code === 'NO_NODE') this.takeFirst(names, index + 1, done);
+        if (deleted.ok) {
+          listing.next = Math.max(listing.next, index + 1);
+          done({ ok: true, value: found.value.data as Uint8Array });
+        } else if (deleted.error.code === 'NO_NODE') this.takeFirst(listing, index + 1, done);
         else done(deleted);
       });
     });
@@ -117,7 +157,8 @@ function sortEntries(names: readonly string[]): readonly string[] {
 class Consumer {
   private readonly poll: (found: (result: Result<Uint8Array | undefined>) => void) => void;
   private readonly done: (result: Result<Uint8Array>) => void;
-  private readonly following: { stop(): void };
+  private readonly follow: () => { stop(): void };
+  private following: { stop(): void } | undefined;
   private readonly stateListener: { stop(): void };
   private polling = false;
   private pollAgain = false;
@@ -139,11 +180,15 @@ class Consumer {
     this.stateListener = deps.client.onState((state) => {
       if (state === 'closed') this.settle({ ok: false, error: sessionClosedError() });
     });
-    this.following = deps.client.follow('children', path, (result) => {
-      // An error means, for example, that the queue's znode does not exist before the first `put`,
-      // or that the session has expired. We keep waiting for the next result.
-      if (result.ok) this.tryPoll();
-    });
+    this.follow = () =>
+      deps.client.follow('children', path, (result) => {
+        // An error means, for example, that the queue's znode does not exist before the first `put`,
+        // or that the session has expired. We keep waiting for the next result.
+        if (result.ok) this.tryPoll();
+      });
+    // Following lists all children at each change, so it begins only when the queue is empty.
+    if (deps.client.state === 'connected') this.tryPoll();
+    else this.following = this.follow();
   }
 
   stop(): void {
@@ -167,6 +212,7 @@ class Consumer {
       if (!result.ok) this.settle(result);
       else if (result.value !== undefined) this.settle({ ok: true, value: result.value });
       else if (this.stopped) this.end();
+      else if (this.following === undefined) this.following = this.follow();
       else if (this.pollAgain) this.tryPoll();
     });
   }
@@ -179,7 +225,7 @@ class Consumer {
 
   private end(): void {
     this.isDone = true;
-    this.following.stop();
+    this.following?.stop();
     this.stateListener.stop();
   }
 }
