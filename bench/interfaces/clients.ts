@@ -102,7 +102,7 @@ export class Clients {
     );
     const client = await connect({ nats: url });
     const { ports, close } = await connectNats({ nats: url });
-    const session = await openSession(ports, { cluster: 'mz', timeoutMs: 30_000 });
+    const session = await openSession(ports, { cluster: 'mz', timeoutMs: 30_000, reopen: false });
     try {
       collectGarbage();
       resetPeaks([process.pid]);

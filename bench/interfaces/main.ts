@@ -114,7 +114,8 @@ async function runScenario(
         const floorMs = (await measureStart(clients, step.via)) + size * unitMs[step.unit];
         const cost = await measure(cluster, clients, step);
         samples.push({ title, unit: step.unit, size, floorSeconds: floorMs / 1000, ...cost });
-        console.error(`${title}, ${size}: ${cost.cpuSeconds.toFixed(2)} s`);
+        const parts = Object.entries(cost.cpuByPart).map(([part, s]) => `${part} ${s.toFixed(2)}`);
+        console.error(`${title}, ${size}: ${cost.cpuSeconds.toFixed(2)} s (${parts.join(', ')})`);
       } catch (error) {
         console.error(`${title ?? step.name}, ${size}: FAILED: ${(error as Error).message}`);
         process.exitCode = 1;

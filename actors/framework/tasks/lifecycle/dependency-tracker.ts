@@ -107,7 +107,7 @@ export class DependencyTracker {
   }
 
   /** Unblocks or fails the tasks, if this condition decides their wait. */
-  private *resolve(wait: Wait, condition: Condition): WeightedSteps {
+  private *resolve(wait: Wait, condition: Condition): Generator<number, void> {
     const verdict = condition.evaluate();
     if (verdict === 'open') return;
     wait.open.delete(condition);
