@@ -126,3 +126,14 @@ test.each(['retry', 'requeue'])("an element's %s waits for the delay of its arra
   cluster.run(11_000);
   expect(cluster.get(again).attempts).toBe(1);
 });
+
+test('the retries of many tasks each get their own files', () => {
+  start();
+  const names = Array.from({ length: 40 }, (_, index) => `n${index}`);
+  for (const name of names) cluster.submit({ name, files: [{ path: 'input', data: name }] });
+  cluster.run(2_000);
+  cluster.ask('task.bulk', { do: 'retry' });
+  const read = (index: number) =>
+    cluster.ask('task.payload', { taskId: String(41 + index), path: 'input' }).dataBase64;
+  expect(names.map((_, index) => read(index))).toEqual(names.map(btoa));
+});

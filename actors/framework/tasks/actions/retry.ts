@@ -206,6 +206,9 @@ export function prepareRerun(
   );
 }
 
+/** In flight at once. A record may have a megabyte, and the leader's writes share the session. */
+const PAYLOAD_READS_MAX = 16;
+
 /**
  * Loads the tasks' payloads. After a task has ended, its environment and files are only in its
  * znode.
@@ -217,26 +220,38 @@ export function loadPayloads(
 ): void {
   const payloads = new Map(tasks.map((task) => [task, getSubmittedTask(task).payload]));
   const unread = [...payloads].filter(([, payload]) => payload && lacksContent(payload));
+  if (unread.length === 0) {
+    onLoaded(payloads);
+    return;
+  }
+  let missing = unread.length;
+  let hasFailed = false;
+  const fail = (error: MesozooError) => {
+    hasFailed = true;
+    refuse(error);
+  };
   const next = () => {
     const [task] = unread.pop() ?? [];
-    if (task === undefined) return onLoaded(payloads);
+    if (task === undefined) return;
     client.request('get', { path: treePaths.task(getSubmittedTask(task).id) }, (answer) => {
+      if (hasFailed) return;
       if (!answer.ok)
-        return refuse(
+        return fail(
           new MesozooError('UNAVAILABLE', `cannot read task ${task.id} at the moment: try again`),
         );
       try {
         payloads.set(task, decodeTaskNode(answer.value.data as Uint8Array).payload);
-        next();
+        if (--missing === 0) onLoaded(payloads);
+        else next();
       } catch (error) {
         if (error instanceof SyntaxError)
-          refuse(new MesozooError('NO_TASK', `the record of task ${task.id} is corrupt`));
-        else if (error instanceof MesozooError) refuse(error);
+          fail(new MesozooError('NO_TASK', `the record of task ${task.id} is corrupt`));
+        else if (error instanceof MesozooError) fail(error);
         else throw error;
       }
     });
   };
-  next();
+  for (let count = 0; count < PAYLOAD_READS_MAX; count++) next();
 }
 
 function resubmit(
