@@ -373,8 +373,8 @@ export class Host<P extends HostedPorts> {
         ),
       probe: (account, target, done) =>
         processes.probe(account, target, (result) => this.input(() => done(result))),
-      connect: (account, port, handlers) =>
-        processes.connect(account, port, this.wrapPipe(handlers)),
+      connect: (account, target, handlers) =>
+        processes.connect(account, target, this.wrapPipe(handlers)),
       probeDirectory: (request, seen) =>
         processes.probeDirectory(request, (found) => this.input(() => seen(found))),
       readSandboxEndMs: (sandbox) => processes.readSandboxEndMs?.(sandbox),

@@ -313,10 +313,14 @@ export interface Processes {
     done: (result: ProbeResult) => void,
   ): { cancel(): void };
   /**
-   * Connects to a port on this host, as `account`. If nothing listens there, the pipe closes
-   * immediately.
+   * Connects to a port on this host or to a Unix socket in a sandbox, as `account`. If nothing
+   * listens there, or the socket's name is that of a link, the pipe closes immediately.
    */
-  connect(account: AccountId | undefined, port: number, handlers: PipeHandlers): Pipe;
+  connect(
+    account: AccountId | undefined,
+    target: number | { readonly sandbox: string; readonly name: string },
+    handlers: PipeHandlers,
+  ): Pipe;
   /**
    * Probes a directory or another prerequisite. `done` is called once, asynchronously, also if a
    * file system or the name service hangs.

@@ -14,6 +14,7 @@ import {
   flag,
   integer,
   type MessagesOf,
+  matching,
   numberIn,
   oneOf,
   optional,
@@ -23,7 +24,8 @@ import {
 } from '../core/checks.ts';
 
 /**
- * The task's stdin. Higher numbers, assigned by the client, are connections to the task's ports.
+ * The task's stdin. Higher numbers, assigned by the client, are connections to the task's ports
+ * or sockets.
  */
 export const INPUT_CHANNEL = 0;
 /**
@@ -92,8 +94,15 @@ const clientMessages = {
     /** The client can repeat acknowledged input, which a restarted agent may not have passed on. */
     replaysInput: optional(flag),
   },
-  /** Opens a connection to a port on the agent's host. */
-  connect: { channel, port: within(1, 65_535) },
+  /**
+   * Opens a connection to `port` on the agent's host, or to the Unix socket with the name `socket`
+   * in the task's sandbox, which must not be a link. Unless exactly one is set, the reply is `gone`.
+   */
+  connect: {
+    channel,
+    port: optional(within(1, 65_535)),
+    socket: optional(matching(/^\w[\w.-]{0,254}$/)),
+  },
   leave: {},
 };
 

@@ -190,6 +190,6 @@ it("mesozoo/testing serves Vitest's parallel workers, and cleans up after a kill
 
 it('the package has the Python module', () => {
   const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
-  const path = 'integrations/python/mesozoo/_executor/runner.py';
+  const path = 'integrations/python/mesozoo/_host/start.py';
   expect(read(project, 'node_modules/mesozoo', path)).toBe(read(root, path));
 });

@@ -433,7 +433,7 @@ const table = {
       'tests/operations/rotation/rotation.w',
     ],
     packages: virtualenv,
-    download: ['nats-py and cloudpickle from PyPI', ensurePythonModule],
+    download: ['nats-py, msgpack and cloudpickle from PyPI', ensurePythonModule],
   },
   Jupyter: {
     suites: ['tests/python/', 'tests/hosts/lab/python/'],

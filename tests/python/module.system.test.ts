@@ -39,7 +39,8 @@ async function python(args: string[], variables: object = {}, cwd = source): Pro
   return output;
 }
 
-it.each(['cluster', 'client', 'executor', 'jupyter'])('the tests of the %s pass', async (name) => {
+const suites = ['cluster', 'client', 'link', 'executor', 'pool', 'jupyter'];
+it.each(suites)('the tests of the %s pass', async (name) => {
   const variables = { OTHER_PYTHON: findPython310() };
   const output = await python(['-m', 'unittest', `tests.test_${name}`], variables);
   expect(output).toMatch(/Ran [1-9]\d* tests.*\n\nOK\n/);

@@ -194,6 +194,18 @@ describe('a client', () => {
   });
 });
 
+it("connects to a socket only by a name in the task's own sandbox", () => {
+  const world = running({});
+  const client = new Client(world);
+  client.send({ type: 'connect', channel: 1, socket: 'calls.socket' });
+  for (const socket of ['../b.1/calls.socket', '/run/a.socket', '..', '', 'a\0', 'a\n'])
+    client.send({ type: 'connect', channel: 2, socket });
+  client.send({ type: 'connect', channel: 3 });
+  client.send({ type: 'connect', channel: 4, socket: 'other', port: 80 });
+  expect([...world.processes.pipes.keys()]).toEqual(['a.1/calls.socket']);
+  expect(client.received('gone')).toMatchObject([{ channel: 3 }, { channel: 4 }]);
+});
+
 describe('a connection to a port', () => {
   it('carries bytes both ways, and closes after both EOFs', () => {
     const world = running({});

@@ -1,6 +1,6 @@
 /**
- * Manages the clients attached to attempts. Their data goes to the attempt's stdin or to ports on
- * this host. Output is delivered separately (output-streamer.ts).
+ * Manages the clients attached to attempts. Their data goes to the attempt's stdin, to its sockets
+ * or to ports on this host. Output is delivered separately (output-streamer.ts).
  *
  * stdin belongs to the attempt and stays open when a client leaves; only an explicit EOF closes it.
  */
@@ -123,7 +123,7 @@ export class AttachManager {
   private connect(
     client: AttachSession,
     task: AssignedTask,
-    { channel: number, port }: AttachedClientMessages['connect'],
+    { channel: number, port, socket }: AttachedClientMessages['connect'],
     closed: Set<number>,
   ): void {
     let channel = client.channels.get(number);
@@ -131,6 +131,7 @@ export class AttachManager {
       if (
         // A custom executor's task has no process and so no account: the agent's would be used.
         task.executor !== 'process' ||
+        (port === undefined) === (socket === undefined) ||
         closed.has(number) ||
         number === INPUT_CHANNEL ||
         client.channels.size >= CONNECTIONS_MAX
@@ -139,7 +140,8 @@ export class AttachManager {
         return;
       }
       channel = client.openChannel(number, 'both', () => closed.add(number));
-      channel.pipe = this.deps.processes.connect(getTaskAccount(task), port, channel.handlers);
+      const target = port ?? { sandbox: client.attemptId, name: socket! };
+      channel.pipe = this.deps.processes.connect(getTaskAccount(task), target, channel.handlers);
     }
     channel.sendAck();
   }

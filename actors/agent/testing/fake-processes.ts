@@ -173,8 +173,9 @@ export class FakeProcesses implements Processes {
     this.sizes.push(`${columns}x${rows}`);
   }
 
-  connect(_account: AccountId | undefined, port: number, handlers: PipeHandlers): Pipe {
-    return this.pipe(`port ${port}`, handlers);
+  connect(...[, target, handlers]: Parameters<Processes['connect']>): Pipe {
+    const name = typeof target === 'number' ? `port ${target}` : `${target.sandbox}/${target.name}`;
+    return this.pipe(name, handlers);
   }
 
   private pipe(name: string, handlers: PipeHandlers): FakePipe {

@@ -1,17 +1,19 @@
 """Runs functions and commands on a mesozoo cluster. Needs Python 3.11 or later.
 
-`Executor` runs functions, as in `concurrent.futures`. `Client` submits and inspects tasks, and
-`connect` does the same for asyncio.
+`Pool` and `Executor` run functions, as in `concurrent.futures`. `Client` submits and inspects
+tasks, and `connect` does the same for asyncio.
 
 Requests and replies are dictionaries with the fields in docs/reference/subjects.md.
 Times called `...AtMs` are milliseconds since 1970; memory and disk are in MiB.
 """
 
+from . import _joblib
 from ._blocking import Client
+from ._calls.futures import CallFuture, Results
 from ._cluster import Cluster, connect
 from ._errors import CallError, MesozooError, RemoteTraceback
 from ._executor.executor import Executor
-from ._executor.futures import CallFuture, Results
+from ._pool.pool import Pool
 from ._types.replies import ArrayCounts, End, Result, State, Task
 from ._types.requests import Array, Dependency, Filter, Output, Request, Retry, Settings
 
@@ -28,6 +30,7 @@ __all__ = [
     "Filter",
     "MesozooError",
     "Output",
+    "Pool",
     "RemoteTraceback",
     "Request",
     "Result",
@@ -42,3 +45,5 @@ __all__ = [
 # Tracebacks and pickles then show the public names.
 for _error in (CallError, MesozooError, RemoteTraceback):
     _error.__module__ = __name__
+
+_joblib.register_on_import()

@@ -38,12 +38,19 @@ class LoopThread:
             self.loop.run_until_complete(asyncio.wait(tasks))
         self.loop.close()
 
-    def start(self, coroutine: Coroutine[Any, Any, Value]) -> concurrent.futures.Future[Value]:
+    def require_usable(self) -> None:
         """Raises BAD_REQUEST after `stop`, and in a forked process, which lacks the thread."""
         if self._is_stopping or os.getpid() != self._pid:
-            coroutine.close()
             problem = "has been closed" if self._is_stopping else "belongs to the parent process"
             raise MesozooError("BAD_REQUEST", f"the client {problem}: create another")
+
+    def start(self, coroutine: Coroutine[Any, Any, Value]) -> concurrent.futures.Future[Value]:
+        """Raises like `require_usable`."""
+        try:
+            self.require_usable()
+        except MesozooError:
+            coroutine.close()
+            raise
         return asyncio.run_coroutine_threadsafe(coroutine, self.loop)
 
     def run(self, coroutine: Coroutine[Any, Any, Value]) -> Value:

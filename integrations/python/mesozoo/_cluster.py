@@ -16,7 +16,7 @@ from ._connection.connector import Connector
 from ._connection.requester import Requester
 from ._environment import TRACE_HEADERS, Marker, inherit_environment, resolve_directory
 from ._errors import MesozooError, is_transient, refuse_argument
-from ._files import TaskFiles, decode_data
+from ._files import DirectOutput, TaskFiles, decode_data
 from ._types.replies import End, Result, Task
 from ._types.requests import Filter, Request, Text
 from ._values import Duration, TaskReference, from_keywords, to_seconds
@@ -215,14 +215,15 @@ class Cluster(Requester):
     async def output(self, task_id: TaskReference, stream: Stream = "stdout") -> bytes:
         """Returns the output of the last attempt so far. Raises NO_OUTPUT if a part is gone."""
         gaps: list[MesozooError] = []
-        chunks = self._read_output({"taskId": task_id, "stream": stream, "offset": 0}, gaps)
+        request = {"taskId": task_id, "stream": stream, "offset": 0}
+        chunks = self._read_output(request, gaps, DirectOutput(self, str(task_id)))
         output = b"".join([data async for data in chunks])
         if gaps:
             raise gaps[0]
         return output
 
     async def _read_output(
-        self, request: dict[str, Any], gaps: list[MesozooError]
+        self, request: dict[str, Any], gaps: list[MesozooError], direct: DirectOutput
     ) -> AsyncGenerator[bytes, None]:
         """Yields what exists now, advances the request's `offset`, and adds to `gaps`."""
         while True:
@@ -234,7 +235,13 @@ class Cluster(Requester):
                 gaps.append(MesozooError("NO_OUTPUT", message))
             request["offset"] = chunk["offset"] + len(data)
             yield data
-            if not data or request["offset"] >= chunk["size"]:
+            if not data:
+                return
+            rest = (request["stream"], request["offset"], chunk["size"])
+            async for data in direct.read(request.get("attempt"), *rest):
+                request["offset"] += len(data)
+                yield data
+            if request["offset"] >= chunk["size"]:
                 return
 
     async def follow(
@@ -248,6 +255,7 @@ class Cluster(Requester):
         reporter = WaitReporter(self)
         streams = [stream] if stream else ["stdout", "stderr"]
         decoders = [codecs.getincrementaldecoder("utf-8")("replace") for _ in streams]
+        direct = DirectOutput(self, str(task_id))
         reads: list[dict[str, Any]] = []
         gaps: list[MesozooError] = []
         while True:
@@ -263,7 +271,7 @@ class Cluster(Requester):
             is_last = attempt == task["attempts"] and has_ended(task)
             for read, decoder in zip(reads, decoders, strict=False):
                 try:
-                    async for data in self._read_output(read, gaps):
+                    async for data in self._read_output(read, gaps, direct):
                         if text := decoder.decode(data):
                             yield text
                 except MesozooError as error:

@@ -1,11 +1,14 @@
-"""Reads a task's files from its agent, over NATS. Neither a master nor the quorum sees them."""
+"""Reads a task's files and long output from its agent, over NATS, and not through a master."""
 
 import asyncio
 import base64
 import os
 import re
+import time
 import zlib
-from collections.abc import AsyncIterator, Mapping
+from collections import deque
+from collections.abc import AsyncGenerator, Mapping
+from contextlib import aclosing
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
@@ -13,11 +16,21 @@ from typing import Any
 from ._connection.requester import Requester
 from ._errors import MesozooError, is_transient
 
-# The size of an agent's replies: `limits.fileChunkOverNatsBytes`.
-_CHUNK_BYTES = 160 * 1024
-_CHUNKS_IN_FLIGHT = 4
+_RANGES_IN_FLIGHT = 4
+# An agent sends at most `limits.rawChunkBytes` at once.
+_RANGE_BYTES_MIN, _FIRST_RANGE_BYTES, _RANGE_BYTES_MAX = 16 * 1024, 128 * 1024, 512 * 1024
+# On a slow link, a full window would outlast the timeouts of its own and of other requests.
+_QUICK_REPLY_SECONDS = 0.25
+_SLOW_REPLY_SECONDS = 1
 # Of an artifact's name: sbatch's, such as %3a, and GNU parallel's, such as {/.}.
 _PLACEHOLDER = re.compile(r"%\d*.|\{[/.]*\}")
+
+# Less output is not worth a grant, which the master records in the audit log.
+_DIRECT_FROM_BYTES = 512 * 1024
+# A read through the master tells the agent that the output is in use, so one comes this often.
+_RUN_SECONDS = 5
+# A refusal lasts if the caller may read only output, or the agent is of an older release.
+_REFUSAL_PAUSE_SECONDS = 60
 
 
 def decode_data(chunk: Mapping[str, Any]) -> bytes:
@@ -43,18 +56,63 @@ class TaskFiles:
         )
         return cls(requester, access, retry_seconds)
 
-    async def read(self, path: str) -> AsyncIterator[bytes]:
+    def read(self, path: str) -> AsyncGenerator[bytes, None]:
         """Yields the bytes that the file had when the first were read."""
-        data, size = await self._read_chunk(path, 0)
-        yield data
-        step = len(data) or _CHUNK_BYTES
-        for start in range(len(data), size, step * _CHUNKS_IN_FLIGHT):
-            offsets = range(start, min(size, start + step * _CHUNKS_IN_FLIGHT), step)
-            chunks = await asyncio.gather(*(self._read_chunk(path, at) for at in offsets))
-            for offset, (data, _) in zip(offsets, chunks, strict=True):
-                if len(data) < min(step, size - offset):
-                    raise MesozooError("NO_FILE", f"{path} was truncated while it was being read")
-                yield data[: min(step, size - offset)]
+        return self._read_ranges({"do": "read", "path": path}, path, 0, None)
+
+    def read_stream(
+        self, attempt_id: str, stream: str, start: int, end: int
+    ) -> AsyncGenerator[bytes, None]:
+        """Yields a part of stdout or stderr. Raises NO_OUTPUT if its start was dropped."""
+        request = {"do": "readStream", "attemptId": attempt_id, "stream": stream}
+        return self._read_ranges(request, stream, start, end)
+
+    async def _read_ranges(
+        self, request: Mapping[str, object], name: str, offset: int, end: int | None
+    ) -> AsyncGenerator[bytes, None]:
+        """Requests more only as the bytes are taken, as runtime/agent/task-files/chunks.ts does."""
+        window: deque[tuple[int, asyncio.Task[dict[str, Any]]]] = deque()
+        next_length, length_max, requested = _FIRST_RANGE_BYTES, _RANGE_BYTES_MAX, offset
+
+        async def read(start: int, length: int) -> dict[str, Any]:
+            nonlocal next_length
+            sent = time.monotonic()
+            chunk = await self._ask(**request, offset=start, length=length)
+            if (seconds := time.monotonic() - sent) < _QUICK_REPLY_SECONDS:
+                next_length = length * 2
+            elif seconds > _SLOW_REPLY_SECONDS:
+                next_length = max(_RANGE_BYTES_MIN, length // 2)
+            if zlib.crc32(chunk["data"]) != chunk["crc32"]:
+                raise MesozooError("CONNECTION_LOST", f"{name} was damaged in transit: try again")
+            return chunk
+
+        def discard_window() -> None:
+            while window:
+                if not (task := window.pop()[1]).cancel() and not task.cancelled():
+                    task.exception()  # Otherwise asyncio logs it.
+
+        if end is None:
+            first = await read(offset, next_length)
+            end, offset = first["size"], offset + len(first["data"])
+            requested = offset
+            yield first["data"]
+        try:
+            while offset < end:
+                while len(window) < _RANGES_IN_FLIGHT and requested < end:
+                    length = min(next_length, length_max, end - requested)
+                    window.append((length, asyncio.create_task(read(requested, length))))
+                    requested += length
+                length, reply = window.popleft()
+                if not (data := (await reply)["data"][:length]):
+                    raise MesozooError("NO_FILE", f"{name} was truncated while it was being read")
+                offset += len(data)
+                # The agent sends less at a time, so the replies that follow begin after a gap.
+                if len(data) < length:
+                    length_max, requested = len(data), offset
+                    discard_window()
+                yield data
+        finally:
+            discard_window()
 
     async def download(self, path: str, directory: Path) -> list[Path]:
         """Copies a file or directory to the same path below `directory`. Returns the files."""
@@ -115,19 +173,12 @@ class TaskFiles:
             raise MesozooError("NO_FILE", f"the agent has listed an invalid name in {path}")
         return page["entry"], children
 
-    async def _read_chunk(self, path: str, offset: int) -> tuple[bytes, int]:
-        chunk = await self._ask(do="read", path=path, offset=offset, length=_CHUNK_BYTES)
-        if zlib.crc32(data := decode_data(chunk)) != chunk["crc32"]:
-            raise MesozooError("CONNECTION_LOST", f"{path} was damaged in transit: try again")
-        return data, chunk["size"]
-
     async def _ask(self, **request: object) -> dict[str, Any]:
         try:
-            return await self._requester.request(
+            return await self._requester._request_binary(
                 self._access["subject"].partition(".")[2],
                 {**request, "grant": self._access["grant"]},
-                idempotent=True,
-                retry_seconds=self._retry_seconds,
+                self._retry_seconds,
             )
         except MesozooError as error:
             if not is_transient(error):
@@ -136,3 +187,41 @@ class TaskFiles:
                 f"the agent on {self._access['hostname']}, which has the files, does not answer"
             )
             raise MesozooError("NO_AGENT", f"{problem}; try again when it is back") from error
+
+
+class DirectOutput:
+    """Reads a task's long output from its agent, as cli/tasks/direct-output.ts does."""
+
+    def __init__(self, requester: Requester, task_id: str) -> None:
+        self._requester = requester
+        self._task_id = task_id
+        self._paused_until = 0.0
+
+    async def read(
+        self, attempt: int | None, stream: str, start: int, end: int
+    ) -> AsyncGenerator[bytes, None]:
+        """Yields a prefix of the range, which may be empty. Without `attempt`, the last is meant.
+
+        The caller continues through the master, whose reply also explains a gap or an error.
+        """
+        if end - start < _DIRECT_FROM_BYTES or time.monotonic() < self._paused_until:
+            return
+        try:
+            request = {"taskId": self._task_id}
+            task = await self._requester.request("task.get", request, idempotent=True)
+            # A grant is for the last attempt.
+            if attempt not in (None, task["attempts"]):
+                self._paused_until = time.monotonic() + _RUN_SECONDS
+                return
+            files = await TaskFiles.open(self._requester, self._task_id, 0)
+            until = time.monotonic() + _RUN_SECONDS
+            ranges = files.read_stream(task["attempt"]["attemptId"], stream, start, end)
+            async with aclosing(ranges):
+                async for data in ranges:
+                    yield data
+                    if time.monotonic() > until:
+                        return
+        except MesozooError as error:
+            # NO_OUTPUT is a gap, which the next read skips.
+            if error.code != "NO_OUTPUT":
+                self._paused_until = time.monotonic() + _REFUSAL_PAUSE_SECONDS

@@ -10,6 +10,7 @@ import unittest
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import mesozoo
 
@@ -95,6 +96,16 @@ class ClientTest(unittest.TestCase):
         )
         self.client.artifacts(array, self.directory)
         self.assertEqual((self.directory / "2/02.txt").read_text(), "b\n")
+
+    def test_long_output_comes_from_the_agent(self) -> None:
+        task = self.client.submit(name="long", command="seq 500000")
+        expected = "".join(f"{number}\n" for number in range(1, 500_001))
+        self.assertEqual("".join(self.client.follow(task)), expected)
+        cluster = self.client._cluster
+        with mock.patch.object(cluster, "request", wraps=cluster.request) as request:
+            self.assertEqual(self.client.output(task), expected.encode())
+        reads = [call for call in request.call_args_list if call.args[0] == "task.output"]
+        self.assertLess(len(reads), 10)
 
     def test_artifacts_of_a_failed_task(self) -> None:
         task = self.client.submit(name="broken", command="echo >a; false", artifacts=["a"])

@@ -2,17 +2,16 @@
 
 import asyncio
 import concurrent.futures
-import contextlib
 import hashlib
 import os
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 import traceback
 import unittest
+import zlib
 from collections.abc import Callable
 from concurrent.futures import FIRST_COMPLETED, CancelledError, as_completed
 from functools import partial
@@ -22,49 +21,21 @@ from typing import Any
 from unittest import mock
 
 import cloudpickle
+import numpy
 
 import mesozoo
 
-# The hosts cannot import this module.
+from .calls import PACKAGE_PARENT, CommonCases, block, invert, wait_until
+
 cloudpickle.register_pickle_by_value(sys.modules[__name__])
-PACKAGE_PARENT = str(Path(mesozoo.__file__).parents[1])
 offset = 0
 
 
-def wait_until(condition: Callable[[], object]) -> None:
-    while not condition():
-        time.sleep(0.05)
-
-
-def block(name: str) -> str:
-    """Runs until the file `go` exists."""
-    Path(f"started-{name}").touch()
-    wait_until(Path("go").exists)
-    return name
-
-
-def invert(number: int) -> float:
-    return 1 / number
-
-
-class ExecutorTest(unittest.TestCase):
-    def setUp(self) -> None:
-        self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
-        self.client = self.enterContext(mesozoo.Client())
-        self.executor = self.create()
-
-    def create(self, *args: Any, **options: Any) -> mesozoo.Executor:
-        executor = mesozoo.Executor(*args, **{"cpus": 0.1, **options})
-        self.addCleanup(executor._tracker.cancel_all)
-        return executor
+class ExecutorTest(CommonCases, unittest.TestCase):
+    kind = mesozoo.Executor
 
     def list_states(self, array: int | None) -> list[str]:
         return [end["state"].removeprefix("TASK_") for end in self.client.results(array or 0)]
-
-    def expect_failure(self, future: concurrent.futures.Future[Any], kind: str, text: str) -> None:
-        error = future.exception()
-        assert isinstance(error, mesozoo.CallError), error
-        self.assertRegex(f"{error.kind}: {error}", f"(?s)^{kind}: call [\\d_]+ .*{text}")
 
     def test_map_is_one_array(self) -> None:
         results = self.executor.map(lambda a, b: a * b, range(7), "abcdefgh", chunksize=3)
@@ -152,7 +123,9 @@ class ExecutorTest(unittest.TestCase):
                 super().__init__(first + second)
 
         def throw() -> None:
-            raise Awkward(1, 2)
+            error = Awkward(1, 2)
+            vars(error).update(lock=threading.Lock())
+            raise error
 
         self.assertRaises(TypeError, self.executor.submit, str, threading.Lock())
         self.assertRaises(TypeError, self.executor.submit(lambda: threading.Lock()).result)
@@ -209,7 +182,7 @@ class ExecutorTest(unittest.TestCase):
         future = self.executor.submit(lambda data: data[::-1], data)
         self.assertEqual(hashlib.md5(future.result()[::-1]).digest(), hashlib.md5(data).digest())
         task = self.client.get(future.number)
-        self.assertLess(sum(file["bytes"] for file in task["payload"]["files"]), 10_000)
+        self.assertLess(sum(file["bytes"] for file in task["payload"]["files"]), 20_000)
         self.assertLess(len(task["attempt"]["report"]), 1000)
         self.executor.shutdown()
         self.assertEqual(os.listdir(), [])
@@ -217,9 +190,33 @@ class ExecutorTest(unittest.TestCase):
     def test_without_a_shared_directory(self) -> None:
         executor = self.create(here=False, python=sys.executable)
         self.assertEqual(executor.submit(lambda data: data * 5, b"x" * 300_000).result()[-1], 120)
-        self.assertRaisesRegex(mesozoo.MesozooError, "scratch", executor.submit, len, bytes(10**6))
+        data = os.urandom(5_000_000)
+        first = executor.submit(zlib.crc32, data)
+        results = executor.map(zlib.crc32, [data, data], [0, 1])
+        self.assertEqual([first.result(), *results], [zlib.crc32(data, n) for n in (0, 0, 1)])
+        # One upload has served all three calls.
+        tasks = [self.client.get(number or 0) for number in (first.number, results.number)]
+        [upload], again = [task["request"]["dependsOn"] for task in tasks]
+        self.assertEqual(again, [upload])
         executor = self.create(here=False, python=sys.executable, scratch=".")
         self.assertEqual(list(executor.map(len, [bytes(10**6), b"ab"])), [10**6, 2])
+
+    def test_a_repeated_argument_is_stored_once(self) -> None:
+        def read(values: Any, name: str) -> float:
+            block(name)
+            return float(values[0])
+
+        array, executor = numpy.zeros(625_000), self.create(1)
+        futures = [
+            *executor.map(read, [array] * 3, "abc").futures,
+            executor.submit(read, array, "d"),
+        ]
+        sizes = {(found := path.stat()).st_ino: found.st_size for path in Path().glob("*/*")}
+        self.assertLess(sum(sizes.values()), 1.1 * array.nbytes)
+        Path("go").touch()
+        self.assertEqual([future.result() for future in futures], [0] * 4)
+        executor.shutdown()
+        self.assertEqual(list(Path().glob("mesozoo-calls-*")), [])
 
     def test_a_large_result_that_is_lost_is_computed_again_only_on_request(self) -> None:
         def lose_first_result() -> bytes:

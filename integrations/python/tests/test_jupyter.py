@@ -20,7 +20,7 @@ def list_functions(thread):
     return {frame.name for frame in traceback.extract_stack(sys._current_frames()[thread])}
 def announce_wait():
     def watch(cell=threading.get_ident()):
-        while not {"exception", "as_completed"} & list_functions(cell): time.sleep(0.05)
+        while not {"result", "as_completed"} & list_functions(cell): time.sleep(0.05)
         open("waiting", "w").close()
     threading.Thread(target=watch).start()
 executor = mesozoo.Executor(cpus=0.1)
@@ -94,3 +94,18 @@ class JupyterTest(unittest.TestCase):
         (self.directory / "go").touch()
         self.execute(SETUP)
         self.assertEqual(self.execute(f"list(executor.fetch({number}))"), "['a', 'b']")
+
+    def test_a_pool_follows_the_notebook_and_ends_with_it(self) -> None:
+        self.execute("pool = mesozoo.Pool(1, cpus=0.1, name='kernel', show_output=True)\nscale = 2")
+        self.execute("def times(n):\n    print('called')\n    return scale * n")
+        cell = self.start("pool.submit(times, 3).result()")
+        self.assertEqual(self.read_until(cell, "stream")["text"], "called\n")
+        self.assertEqual(self.execute("(scale := 5) and pool.submit(times, 3).result()"), "15")
+        cell = self.start("announce_wait()\nlist(pool.map(block, 'ab'))")
+        while not (self.directory / "waiting").exists():
+            time.sleep(0.05)
+        self.manager.interrupt_kernel()
+        self.assertEqual(self.read_until(cell, "error")["ename"], "KeyboardInterrupt")
+        self.assertEqual(self.execute("pool.submit(times, 1).result()"), "5")
+        self.manager.shutdown_kernel()
+        self.client.wait(*(task["taskId"] for task in self.client.tasks(name="kernel")))

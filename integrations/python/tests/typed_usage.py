@@ -46,3 +46,12 @@ def use_the_executor() -> concurrent.futures.Executor:
         assert_type(list(executor.map(double, "ab", chunksize=2)), list[str])
         executor.submit(double, 1)  # type: ignore[arg-type]
     return executor
+
+
+def use_the_pool() -> concurrent.futures.Executor:
+    with mesozoo.Pool(4, mem="1G", idle_seconds=5, show_output=True) as pool:
+        assert_type(pool.submit(len, pool.share("a")).result(), int)
+        assert_type(list(pool.map(len, "ab")), list[int])
+        assert_type(next(pool.map(len, "ab", buffersize=1)), int)
+        pool.submit(len, 1)  # type: ignore[arg-type]
+    return pool

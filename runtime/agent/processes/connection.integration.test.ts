@@ -1,6 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { buffer, text } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import { connector, OWN_ACCOUNT } from './testing/connector.ts';
@@ -51,3 +54,23 @@ it("tells the server's refusal from the agent's own failure", async () => {
   await once(server.close(), 'close');
   expect(await once(connect(port), 'error')).toMatchObject([{ code: 'ECONNREFUSED' }]);
 });
+
+it.each([undefined, OWN_ACCOUNT])(
+  'reaches a socket with a long path, but not through a link, as the account %s',
+  async (account) => {
+    const root = mkdtempSync(join(tmpdir(), 'mesozoo-socket-'));
+    onTestFinished(() => rmSync(root, { recursive: true }));
+    const server = createServer({ allowHalfOpen: true }, (socket) => socket.pipe(socket));
+    await once(server.listen(join(root, 'echo')), 'listening');
+    onTestFinished(() => void server.close());
+    const work = join(root, 'long'.repeat(30));
+    mkdirSync(work);
+    renameSync(join(root, 'echo'), join(work, 'echo'));
+    symlinkSync('echo', join(work, 'link'));
+    expect(await text(connector.connectToSocket(account, work, 'echo').end('hi'))).toBe('hi');
+    for (const name of ['link', 'missing']) {
+      const [error] = await once(connector.connectToSocket(account, work, name), 'error');
+      expect(error.message).toMatch(name === 'link' ? /not a socket|ENOTSOCK/ : /ENOENT/);
+    }
+  },
+);

@@ -1,6 +1,6 @@
 /**
- * The only place where the agent connects to a port that a user has chosen: for health checks and
- * for `mesozoo forward` (decision 154).
+ * The only place where the agent connects to a port or socket that a user has chosen: for health
+ * checks and for attached clients, such as `mesozoo forward` (decision 154).
  *
  * The port need not be the task's. A server or a firewall can ask the kernel which account has made
  * a connection, and would admit every user if the answer were root. So a small process with the
@@ -15,6 +15,7 @@ import ipaddr from 'ipaddr.js';
 import type { AccountId } from '#protocol/auth/accounts.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatOwner, type UserLookupResult, type UserResolver } from '../host/users.ts';
+import { TaskDirectory } from '../sandbox/task-directory.ts';
 import { forkAs } from '../wrapper/launcher.ts';
 
 /** The relays are outside the limits of tasks. Each takes less than 1 MiB. */
@@ -26,6 +27,8 @@ export interface ConnectionOrigin {
   /** A process of a rootless container, whose network the host has no route to. */
   readonly insidePid?: number | undefined;
 }
+
+type ForkRelay = (owner: string) => Promise<Socket>;
 
 export class TaskConnector {
   private readonly users: UserResolver;
@@ -43,13 +46,35 @@ export class TaskConnector {
     const { account, insidePid } = origin;
     if (account === undefined && insidePid === undefined)
       return connect({ host, port, noDelay: true, allowHalfOpen: true });
+    return this.relay(account, async (owner) => {
+      const addresses = (await lookup(host, { all: true })).map(({ address }) =>
+        Buffer.from(ipaddr.parse(address).toByteArray()).toString('hex'),
+      );
+      return forkAs(['connection', owner, `${insidePid ?? ''}`, `${port}`, ...addresses]);
+    });
+  }
+
+  /** Likewise for the Unix socket `name` in the work directory of a sandbox. Follows no link. */
+  connectToSocket(account: AccountId | undefined, work: string, name: string): Duplex {
+    if (account !== undefined)
+      return this.relay(account, (owner) => forkAs(['socket', owner, work, name]));
+    try {
+      using directory = new TaskDirectory(work);
+      // Node makes the system call before it returns, so the path is still valid.
+      return connect({ path: directory.locateSocket(name), allowHalfOpen: true });
+    } catch (error) {
+      return new RelayedSocket(Promise.reject(error));
+    }
+  }
+
+  private relay(account: AccountId | undefined, fork: ForkRelay): Duplex {
     const count = (change: number) =>
       this.relayCounts.set(account, (this.relayCounts.get(account) ?? 0) + change);
     count(1);
-    return new RelayedSocket(this.startRelay(origin, host, port)).on('close', () => count(-1));
+    return new RelayedSocket(this.startRelay(account, fork)).on('close', () => count(-1));
   }
 
-  private async startRelay({ account, insidePid }: ConnectionOrigin, host: string, port: number) {
+  private async startRelay(account: AccountId | undefined, fork: ForkRelay) {
     if (this.relayCounts.get(account)! > RELAYS_PER_ACCOUNT_MAX)
       throw new MesozooError(
         'LAUNCH_FAILED',
@@ -60,10 +85,7 @@ export class TaskConnector {
     );
     if (user !== undefined && 'failure' in user)
       throw new MesozooError('LAUNCH_FAILED', user.failure);
-    const addresses = (await lookup(host, { all: true })).map(({ address }) =>
-      Buffer.from(ipaddr.parse(address).toByteArray()).toString('hex'),
-    );
-    return forkAs(['connection', formatOwner(user), `${insidePid ?? ''}`, `${port}`, ...addresses]);
+    return fork(formatOwner(user));
   }
 }
 

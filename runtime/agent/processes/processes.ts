@@ -323,8 +323,12 @@ export class LinuxProcesses implements Processes {
     return undefined;
   }
 
-  readonly connect: Processes['connect'] = (account, port, handlers) =>
-    wrapSocketAsPipe(this.connector.connect({ account }, 'localhost', port), handlers);
+  readonly connect: Processes['connect'] = (account, target, handlers) => {
+    if (typeof target === 'number')
+      return wrapSocketAsPipe(this.connector.connect({ account }, 'localhost', target), handlers);
+    const work = getWorkDirectory(this.getSandboxPath(target.sandbox));
+    return wrapSocketAsPipe(this.connector.connectToSocket(account, work, target.name), handlers);
+  };
 
   probeDirectory(...[request, done]: Parameters<Processes['probeDirectory']>): void {
     void this.prober.probe(request).then(done);

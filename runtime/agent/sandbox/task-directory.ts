@@ -12,6 +12,8 @@ import { closeSync, constants, fstatSync, openSync, type Stats } from 'node:fs';
 /** Gets a descriptor without opening the file. Node has no constant for it. */
 export const O_PATH = 0o10000000;
 
+const KIND_CHECKS = { file: 'isFile', directory: 'isDirectory', socket: 'isSocket' } as const;
+
 /** Holds descriptors until it is disposed of. All methods throw system errors. */
 export class TaskDirectory implements Disposable {
   /** The task's account. The task cannot change that, because the parent directory is the agent's. */
@@ -48,17 +50,22 @@ export class TaskDirectory implements Disposable {
     return `/proc/self/fd/${this.current}/${name}`;
   }
 
+  /** Returns a path of a socket of the task's account, which is short enough for connect(2). */
+  locateSocket(name: string): string {
+    return `/proc/self/fd/${this.resolveOwn(name, 'socket')}`;
+  }
+
   [Symbol.dispose](): void {
     for (const descriptor of this.descriptors) closeSync(descriptor);
   }
 
-  private resolveOwn(name: string, kind: 'file' | 'directory'): number {
+  private resolveOwn(name: string, kind: keyof typeof KIND_CHECKS): number {
     const descriptor = this.open(this.locate(name), O_PATH | constants.O_NOFOLLOW);
     const found = fstatSync(descriptor);
     // A directory of the agent's own account is that of a task with all of the agent's rights, or of
     // an image that runs as a user of its own choice, which needs the permission `docker`.
     const isOwn = found.uid === this.owner.uid || this.owner.uid === process.getuid!();
-    if (isOwn && (kind === 'file' ? found.isFile() : found.isDirectory())) return descriptor;
+    if (isOwn && found[KIND_CHECKS[kind]]()) return descriptor;
     throw new Error(`${name} is not a ${kind} of the task's account`);
   }
 

@@ -1,4 +1,4 @@
-# Part of wrapper.pl: makes one TCP connection for a task, with the task's account or from its container's network, and
+# Part of wrapper.pl: makes one connection for a task, with the task's account or from its container's network, and
 # copies between it and the agent. ../processes/connection.ts is the client, and says why.
 #
 # The first reply is a line: `connected`, `refused ERRNO`, or `failed REASON` if the server was not even tried.
@@ -7,6 +7,7 @@ our (%NUMBER, $agent);
 
 my ($AF_INET, $AF_INET6, $SOCK_STREAM, $SOL_SOCKET, $SO_ERROR, $IPPROTO_TCP, $TCP_NODELAY) = (2, 10, 1, 1, 4, 6, 1);
 my ($EAGAIN, $EINPROGRESS, $F_SETFL, $O_NONBLOCK, $MSG_NOSIGNAL) = (11, 115, 4, 04000, 0x4000);
+my ($AF_UNIX, $O_PATH, $ENOTSOCK) = (1, 010000000, 88);
 my $CHUNK_BYTES = 65536;
 # select(2) does not tell an agent that has only ended its side from one that has closed the socket, so we ask this often.
 my $AGENT_CHECK_SECONDS = 5;
@@ -28,6 +29,28 @@ sub run_connection {
   reply($server ? 'connected' : "refused $errno");
   copy_both_ways($server) if $server;
   exit;
+}
+
+sub run_socket_connection {
+  my ($owner, $directory, $name) = @_;
+  $0 = 'mesozoo-connection';
+  restore_signals();
+  # The account may be unable to reach its directory by path. Only the agent can change the directories above it.
+  chdir $directory or die "cannot enter the task's directory: $!\n";
+  set_uids(-1, leave_agent_account(split ' ', $owner), -1) if $owner;
+  my $server = connect_to_socket($name);
+  reply($server ? 'connected' : 'refused ' . ($! + 0));
+  copy_both_ways($server) if $server;
+  exit;
+}
+
+# Connects through a descriptor, so that the task cannot replace the socket with a link after the check. Sets errno.
+sub connect_to_socket {
+  sysopen my $file, $_[0], $O_PATH | $NUMBER{O_NOFOLLOW} or return;
+  $! = $ENOTSOCK, return unless -S $file;
+  socket my $server, $AF_UNIX, $SOCK_STREAM, 0 or return;
+  fcntl $server, $F_SETFL, $O_NONBLOCK;
+  return connect($server, pack 'S Z*', $AF_UNIX, '/proc/self/fd/' . fileno $file) && $server;
 }
 
 # The user namespace comes first, because only there does the agent's account have the right to enter the network.

@@ -1,6 +1,6 @@
 /**
- * The system call, socket option and ioctl numbers that wrapper.pl needs. Perl without modules has
- * no names for them.
+ * The system call, flag, socket option and ioctl numbers that wrapper.pl needs. Perl without modules
+ * has no names for them.
  */
 import { MesozooError } from '#protocol/core/errors.ts';
 
@@ -42,6 +42,7 @@ const NUMBERS = {
   ioprio_get: [252, 31, 274, 283],
   ioprio_set: [251, 30, 273, 282],
   SO_PEERCRED: [17, 17, 21, 17],
+  O_NOFOLLOW: [0o400000, 0o100000, 0o100000, 0o400000],
   TIOCSPTLCK: [0x40045431, 0x40045431, 0x80045431, 0x40045431],
   TIOCGPTN: [0x80045430, 0x80045430, 0x40045430, 0x80045430],
   TIOCSWINSZ: [0x5414, 0x5414, 0x80087467, 0x5414],

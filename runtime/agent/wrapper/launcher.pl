@@ -13,6 +13,7 @@
 #   probe OWNER ACTION PATH MARKER      checks a directory (probe.pl)
 #   connection OWNER PID PORT ADDRESS...
 #                                       connects to a port, and relays the connection (connection.pl)
+#   socket OWNER DIRECTORY NAME         the same for a Unix socket in a task's directory
 use strict;
 our (%NUMBER, $HERE, $agent);
 
@@ -35,6 +36,7 @@ sub serve_agent {
   eval {
     run_probe(@details) if $kind eq 'probe';
     run_connection(@details) if $kind eq 'connection';
+    run_socket_connection(@details) if $kind eq 'socket';
     $kind eq 'program' ? run_program($path, @details) : become_shell($kind, @details);
   };
   report_failure($@);

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import Any
 
+import msgpack
 import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
@@ -21,6 +22,7 @@ from .local_login import get_owner
 _REPLY_SECONDS = 6
 _PAUSE_SECONDS = 0.2
 _SERVER_CHECK_SECONDS = 2
+_JOINED_HOST = re.compile(r"[^.]+\.task\.at\.([^.]+)\.[^.]+")
 
 _log = logging.getLogger("mesozoo")
 
@@ -58,9 +60,28 @@ class Requester:
 
         `retry_seconds` replaces the attribute for this request.
         """
-        # Agents serve files on subjects that name no user.
-        prefix = self.name.partition(".")[0] if subject.startswith("task.at.") else self.name
         payload = json.dumps(to_json(request), separators=(",", ":")).encode()
+        key = request.get("idempotencyKey")
+        return await self._send(subject, payload, idempotent, headers, retry_seconds, key)
+
+    async def _request_binary(
+        self, subject: str, request: Mapping[str, object], retry_seconds: float
+    ) -> dict[str, Any]:
+        """Sends an idempotent request in MessagePack, so that the reply's `data` is bytes."""
+        return await self._send(subject, msgpack.packb(to_json(request)), True, None, retry_seconds)
+
+    async def _send(
+        self,
+        subject: str,
+        payload: bytes,
+        idempotent: bool,
+        headers: dict[str, str] | None,
+        retry_seconds: Duration | None,
+        key: object = None,
+    ) -> dict[str, Any]:
+        # The subjects of agents and coords name no user.
+        is_common = subject.startswith(("task.at.", "session."))
+        prefix = self.name.partition(".")[0] if is_common else self.name
         patience = to_seconds(self.retry_seconds if retry_seconds is None else retry_seconds)
         started = time.monotonic()
         unknown_attempts = 0
@@ -84,7 +105,6 @@ class Requester:
         except BaseException as error:
             # The error keeps its type, because asyncio must recognize a cancellation.
             if unknown_attempts > 0:
-                key = request.get("idempotencyKey")
                 vars(error).update(definite=False, idempotency_key=key)
                 if key is not None:
                     error.add_note(f"The request may have been carried out, with the key {key}")
@@ -120,7 +140,9 @@ class Requester:
         except (nats.errors.ConnectionClosedError, nats.errors.OutboundBufferLimitError):
             raise MesozooError("UNAVAILABLE", f"no connection to NATS for {subject}") from None
         self._is_outage_logged = False
-        reply: dict[str, Any] = json.loads(message.data)
+        # A MessagePack map begins with a byte that is no ASCII.
+        is_json = message.data[:1] < b"\x80"
+        reply: dict[str, Any] = (json.loads if is_json else msgpack.unpackb)(message.data)
         if "stream" in reply and "seq" in reply:
             problem = f"the JetStream stream {reply['stream']} has answered on {subject}"
             raise MesozooError("INTERNAL", f"{problem}: remove that subject from it", False)
@@ -143,13 +165,18 @@ class Requester:
         return self.connection
 
 
+def create_inbox(connection: Client, subject: str) -> str:
+    """The agent of a joined host may reply only on a subject that names its host."""
+    joined = _JOINED_HOST.fullmatch(subject)
+    return f"{connection.new_inbox()}.at.{joined[1]}.reply" if joined else connection.new_inbox()
+
+
 async def _exchange(
     connection: Client, subject: str, payload: bytes, headers: dict[str, str] | None
 ) -> Msg:
-    if not (joined := re.fullmatch(r"[^.]+\.task\.at\.([^.]+)\.[^.]+", subject)):
+    if not _JOINED_HOST.fullmatch(subject):
         return await connection.request(subject, payload, timeout=_REPLY_SECONDS, headers=headers)
-    # The agent of a joined host may reply only on a subject that names its host.
-    inbox = f"{connection.new_inbox()}.at.{joined[1]}.reply"
+    inbox = create_inbox(connection, subject)
     subscription = await connection.subscribe(inbox)
     try:
         await connection.publish(subject, payload, reply=inbox, headers=headers)

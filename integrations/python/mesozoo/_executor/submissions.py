@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from .futures import CallFuture
+from .._calls.futures import CallFuture
 
 
 @dataclass(eq=False)
@@ -18,7 +18,7 @@ class Submission:
     is_own: bool
     # Whether a call whose result is lost may run again.
     may_rerun: bool
-    # The file to remove when all futures are done.
+    # The directory of packs to remove when all futures are done.
     calls_file: str | None
     # By task id: the futures whose tasks have not ended.
     pending: dict[str, CallFuture[Any]]

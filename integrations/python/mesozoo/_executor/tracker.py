@@ -13,26 +13,29 @@ from collections.abc import Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import CancelledError
 from contextlib import suppress
 from functools import partial
-from typing import Any, NoReturn
+from typing import Any
 
 from .._blocking import Client
+from .._calls.futures import CallFuture
+from .._calls.outcomes import Outcome, throw
+from .._calls.settler import Settler
+from .._calls.template import Template
 from .._cluster import LONG_POLL_SECONDS, TASKS_PER_WAIT
 from .._errors import MesozooError, refuse_argument
 from .._types.replies import Result
 from .._waits import WaitReporter, has_ended
 from .cancellation import WAITING_STATES, kill, kill_cancelled, list_started
-from .futures import CallFuture
-from .outcomes import Outcome, OutcomeLoader, ResultLost
+from .loader import OutcomeLoader, ResultLost
+from .packs import Pack, PackStore, remove_packs
 from .requests import (
     CALLS_FILE_LABEL,
     CHUNKSIZE_LABEL,
     MAX_WORKERS_LABEL,
     VALUES_LABEL,
     limit_request,
-    remove_calls_file,
 )
-from .settler import Settler
 from .submissions import Submission, Throttle
+from .uploads import start_upload, upload
 
 Futures = list[CallFuture[Any]]
 
@@ -46,15 +49,15 @@ _log = logging.getLogger("mesozoo")
 
 
 class Tracker:
-    """`fields` are those that all requests of the executor have."""
-
-    def __init__(self, client: Client, max_workers: int | None, fields: Mapping[str, Any]) -> None:
+    def __init__(self, client: Client, template: Template) -> None:
+        self.packs = PackStore(template)
+        self._template = template
         self._client = client
         self._cluster = client._cluster
         self._thread = client._thread
-        self._throttle = Throttle(max_workers) if max_workers else None
+        self._throttle = Throttle(template.max_workers) if template.max_workers else None
         self._loader = OutcomeLoader(
-            self._cluster, fields.get("unreachableSeconds", _AGENT_SECONDS)
+            self._cluster, template.fields.get("unreachableSeconds", _AGENT_SECONDS)
         )
         # The futures that are not done, in the order of submission.
         self._submissions: dict[CallFuture[Any], Submission] = {}
@@ -63,6 +66,8 @@ class Tracker:
         self._loads: dict[CallFuture[Any], asyncio.Task[None]] = {}
         self._killing: set[Submission] = set()
         self._background: set[asyncio.Task[None]] = set()
+        self._uploads: set[asyncio.Task[None]] = set()
+        self._is_submitting = False
         self._is_idle = asyncio.Event()
         self._is_idle.set()
         # Held from a submission until its futures are listed, so that no end is read in between.
@@ -101,9 +106,11 @@ class Tracker:
         # A future is still listed for a moment after its caller has got the result.
         return sum(not future.done() for future in list(self._submissions))
 
+    def is_in_callback(self) -> bool:
+        return self._settler.is_current_thread
+
     def wait_for_all(self) -> None:
-        # A future's callback would wait for itself.
-        if not self._settler.is_current_thread:
+        if not self.is_in_callback():
             with suppress(MesozooError):
                 self._thread.run(self.drain())
 
@@ -113,23 +120,34 @@ class Tracker:
 
     # The others run on the event loop.
 
-    async def submit(self, request: dict[str, Any], here: bool, count: int) -> Futures:
-        """Returns a future for each of the `count` chunks."""
+    async def submit(self, request: dict[str, Any], pack: Pack) -> Futures:
+        """Returns a future for each chunk."""
+        count = pack.chunk_count
         async with self._lock:
             slots = count
             if self._throttle:
                 self._advance()  # Older submissions take the free slots first.
                 slots = min(count, self._throttle.count_free_slots())
                 request = limit_request(request, slots, min(count, self._throttle.max_workers))
+            self._is_submitting = True
             try:
                 await self._take_position()
-                reply = await self._cluster._submit(request, here)
+                if pack.content is not None:
+                    pack.task_id = await start_upload(self._cluster, self._template, pack)
+                    self._uploads.add(self._spawn(upload(self._cluster, pack)))
+                if uploads := pack.list_uploads():
+                    request = {**request, "dependsOn": [*request.get("dependsOn", []), *uploads]}
+                reply = await self._template.submit(self._cluster, request)
+                task_id = reply["taskId"]
+                number = reply.get("number") or (await self._cluster.get(task_id))["number"]
             except MesozooError as error:
                 if error.definite:
-                    remove_calls_file(request["labels"].get(CALLS_FILE_LABEL))
+                    remove_packs(request["labels"].get(CALLS_FILE_LABEL))
                 raise
-            task_id = reply["taskId"]
-            number = reply.get("number") or (await self._cluster.get(task_id))["number"]
+            finally:
+                self._is_submitting = False
+                self._thread.loop.call_soon(self._advance)
+            self.packs.offer(pack)
             ids = [f"{task_id}_{at}" for at in range(count)] if "array" in request else [task_id]
             submission = self._add(task_id, number, ids, request, is_own=True)
             submission.slots = slots
@@ -172,6 +190,7 @@ class Tracker:
     async def close(self) -> None:
         await self.drain()
         self._settler.stop()
+        self.packs.recent.clear()
 
     async def _take_position(self) -> None:
         if self._follower is None:
@@ -281,14 +300,15 @@ class Tracker:
                 _log.warning("mesozoo: %s; running it again", lost.message)
                 outcome = await self._loader.load(await self._rerun(future))
         except Exception as error:
-            outcome = partial(_throw, error)
+            outcome = partial(throw, error)
         except asyncio.CancelledError as error:
             # Unless the future was cancelled, the client was closed.
             if future in self._submissions:
                 self._abandon(future, error)
             raise
         del self._loads[future]
-        await self._settler.run(partial(future._settle, outcome))
+        # Jupyter shows the call's warnings and output in the cell of the latest submission.
+        await self._settler.run(partial(self._context.copy().run, future._settle, outcome))
         self._forget(future)
 
     async def _rerun(self, future: CallFuture[Any]) -> Result:
@@ -314,7 +334,7 @@ class Tracker:
             load.cancel()
         submission.unsettled.remove(future)
         if not submission.unsettled:
-            remove_calls_file(submission.calls_file)
+            remove_packs(submission.calls_file)
         return submission
 
     def _abandon(self, future: CallFuture[Any], error: BaseException) -> None:
@@ -323,7 +343,7 @@ class Tracker:
             error = MesozooError("BAD_REQUEST", "the client has been closed: fetch the result")
         self._submissions[future].calls_file = None
         self._forget(future)
-        self._settler.start(partial(future._settle, partial(_throw, error)))
+        self._settler.post(partial(future._settle, partial(throw, error)))
         self._advance()
 
     def _kill_later(self, future: CallFuture[Any]) -> None:
@@ -386,16 +406,16 @@ class Tracker:
 
     def _on_done(self, task: asyncio.Task[None]) -> None:
         self._background.remove(task)
+        self._uploads.discard(task)
         self._advance()
 
     def _advance(self) -> None:
         for submission, was_held in self._throttle.distribute() if self._throttle else []:
             self._spawn(self._apply_slots(submission, was_held))
+        # No call is left that needs them.
+        while self._uploads and not self._submissions and not self._is_submitting:
+            self._uploads.pop().cancel()
         if self._submissions or self._background:
             self._is_idle.clear()
         else:
             self._is_idle.set()
-
-
-def _throw(error: BaseException) -> NoReturn:
-    raise error

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from queue import SimpleQueue
 
-_Work = tuple[Callable[[], object], Future[None]]
+_Work = tuple[Callable[[], object], Future[None] | None]
 
 
 class Settler:
@@ -29,15 +29,15 @@ class Settler:
     def is_current_thread(self) -> bool:
         return threading.current_thread() is self._thread
 
-    def start(self, work: Callable[[], object]) -> Future[None]:
+    def post(self, work: Callable[[], object]) -> None:
+        self._queue.put((work, None))
+
+    async def run(self, work: Callable[[], object]) -> None:
         done = Future[None]()
         # The work must be done even if whoever waits for it is cancelled.
         done.set_running_or_notify_cancel()
         self._queue.put((work, done))
-        return done
-
-    async def run(self, work: Callable[[], object]) -> None:
-        await asyncio.wrap_future(self.start(work))
+        await asyncio.wrap_future(done)
 
 
 def _serve(queue: SimpleQueue[_Work | None]) -> None:
@@ -46,6 +46,7 @@ def _serve(queue: SimpleQueue[_Work | None]) -> None:
             item[0]()
         except BaseException as error:  # A callback has called sys.exit.
             threading.excepthook(threading.ExceptHookArgs([type(error), error, None, None]))
-        item[1].set_result(None)
-        # The work refers to the tracker, which must be able to become garbage.
+        if item[1]:
+            item[1].set_result(None)
+        # The work refers to the futures' owner, which must be able to become garbage.
         del item

@@ -1,0 +1,1 @@
+"""What `Executor` and `Pool` share in the caller's process."""

@@ -1,0 +1,97 @@
+"""The options of an executor or pool, and the task request that follows from them."""
+
+import base64
+import io
+import json
+import math
+import re
+import shlex
+import sys
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import cache, partial
+from pathlib import Path
+from typing import Any
+
+from .. import _host
+from .._cluster import Cluster
+from .._environment import resolve_directory
+from .._errors import MesozooError
+
+_MAIN = "from mesozoo_host.start import main\nraise SystemExit(main())\n"
+_WORKER_FILES = ("link.py", "runner.py", "supervisor.py")
+
+
+@dataclass(frozen=True)
+class Template:
+    """What all calls have in common. `fields` are those of `mz.task.submit`."""
+
+    fields: Mapping[str, Any]
+    here: bool
+    python: str | None
+    scratch: str | None
+    initializer: Callable[..., object] | None
+    initargs: tuple[Any, ...]
+    max_workers: int | None
+    calls_per_process: int | None
+    shows_output: bool
+    idle_seconds: float
+
+    @property
+    def cpus(self) -> float:
+        cpus = self.fields["resources"].get("cpus", 1)
+        # The cluster refuses any other value.
+        return cpus if isinstance(cpus, int | float) else 1
+
+    def build_request(self, name: str, settings: Mapping[str, object]) -> dict[str, Any]:
+        """Returns the request of a task that runs ../_host/start.py with these settings."""
+        # Without this environment, a host's own Python is meant.
+        has_own_python = self.here and "image" not in self.fields and self.python is None
+        python = self.python or (sys.executable if has_own_python else "python3")
+        settings = {
+            "python": "{}.{}".format(*sys.version_info),
+            "path": [resolve_directory(str(path)) for path in sys.path] if has_own_python else [],
+            "threads": None if self.fields.get("exclusive") else max(1, math.ceil(self.cpus)),
+            "showsOutput": self.shows_output,
+            **settings,
+        }
+        files = [
+            {"path": "mesozoo_call.zip", "dataBase64": _zip_program(settings["isWorker"])},
+            {"path": "call.json", "data": json.dumps(settings)},
+        ]
+        return {
+            "name": name,
+            **self.fields,
+            # Unbuffered, so that a killed call has not lost the end of its output.
+            "command": f'exec {shlex.quote(python)} -u "$MESOZOO_SANDBOX/mesozoo_call.zip"',
+            "keepsReport": True,
+            "files": [*self.fields.get("files", []), *files],
+        }
+
+    async def submit(self, cluster: Cluster, request: dict[str, Any]) -> dict[str, Any]:
+        try:
+            return await cluster._submit(request, self.here)
+        except MesozooError as error:
+            if error.code == "NO_DIRECTORY":
+                error.add_note("If no host shares this directory, use here=False.")
+            raise
+
+
+@cache
+def _zip_program(is_worker: bool) -> str:
+    import zipfile
+
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
+        archive.writestr("__main__.py", _MAIN)
+        for path in sorted(Path(_host.__file__).parent.glob("*.py")):
+            if is_worker or path.name not in _WORKER_FILES:
+                archive.writestr(f"mesozoo_host/{path.name}", path.read_bytes())
+    return base64.b64encode(buffer.getvalue()).decode()
+
+
+def name_function(function: Callable[..., object]) -> str:
+    while isinstance(function, partial):
+        function = function.func
+    name = getattr(function, "__name__", type(function).__name__)
+    return re.sub(r"^[^A-Za-z0-9]+|[^A-Za-z0-9._-]", "", name)[:63] or "call"

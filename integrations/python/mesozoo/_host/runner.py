@@ -1,0 +1,220 @@
+"""The process of a pool's worker that runs the calls. The supervisor forks it, and may replace it.
+
+A call can hold the GIL or end its process, so the runner shares three things with the supervisor:
+
+- **Tokens,** in a pipe: one for each call of a batch but the first. The runner takes one before
+  each call. The supervisor recalls the rest of a batch by taking the others.
+- **The spool,** a file to which the runner appends each outcome before the next call starts. So a
+  crash loses none, and yet the supervisor need not wake for each.
+- **The bell,** a pipe on which the runner says what it has finished.
+"""
+
+from __future__ import annotations
+
+import marshal
+import os
+import select
+import signal
+import struct
+import sys
+import time
+from types import FunctionType
+
+from . import namespaces
+from .importer import SnapshotImporter
+from .link import RECORD, split_records
+from .loading import Loader
+from .running import CallRunner
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any, NoReturn
+
+    from .link import Body
+    from .loading import Wire
+
+INITIALIZED, FINISHED, OUTDATED = range(3)
+# What has happened, and the seconds that the calls have taken.
+_RING = struct.Struct("Bd")
+# A batch ends early when its outcomes have this size. A larger spool is emptied.
+_SPOOL_BYTES = 4 * 1024 * 1024
+_POLL_SECONDS = 0.002
+
+
+class Runner:
+    """The supervisor's handle of the process."""
+
+    def __init__(
+        self,
+        directory: str,
+        settings: dict[str, Any],
+        initializer: Wire,
+        snapshot: int | None,
+        leave_supervisor: Callable[[], None],
+    ) -> None:
+        self.is_initialized = False
+        self.call_count = 0
+        self._status: int | None = None
+        path = f"{directory}/spool"
+        self._spool = open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600), "wb")
+        os.unlink(path)
+        self._spool_offset = 0
+        self._tokens, self._tokens_input = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        self.bell, bell_input = os.pipe()
+        batches, batches_input = os.pipe()
+        self._pid = os.fork()
+        if self._pid == 0:
+            # Its own group contains what a call starts, and what a call's `killpg` reaches.
+            os.setpgid(0, 0)
+            leave_supervisor()
+            os.close(batches_input)
+            process = _Process(directory, settings, self._spool, self._tokens, bell_input)
+            process.serve(initializer, snapshot, batches)
+        os.close(batches)
+        # This end stays open here, so that the bell has no EOF. SIGCHLD tells of the exit.
+        self._bell_input = bell_input
+        self._batches = open(batches_input, "wb")
+
+    def start_batch(self, count: int, snapshot: int | None, drops: list[int], calls: Body) -> None:
+        os.write(self._tokens_input, bytes(count - 1))
+        header = marshal.dumps((snapshot, drops, len(calls)))
+        try:
+            self._batches.writelines([len(header).to_bytes(8, "big"), header, calls])
+            self._batches.flush()
+        except BrokenPipeError:
+            pass
+
+    def take_tokens(self) -> int:
+        try:
+            return len(os.read(self._tokens, select.PIPE_BUF))
+        except BlockingIOError:
+            return 0
+
+    def read_bell(self) -> tuple[int, float]:
+        return _RING.unpack(os.read(self.bell, _RING.size))
+
+    def take_records(self) -> tuple[list[bool], memoryview]:
+        """Returns whether each of the new outcomes is an exception, and their records."""
+        size = os.fstat(self._spool.fileno()).st_size - self._spool_offset
+        data = memoryview(bytearray(size))
+        filled = 0
+        # One read returns at most 2 GiB.
+        while filled < size:
+            filled += os.preadv(self._spool.fileno(), [data[filled:]], self._spool_offset + filled)
+        records = list(split_records(data))
+        end = records[-1][3] if records else 0
+        self._spool_offset += end
+        return [record[0] for record in records], data[:end]
+
+    def shrink_spool(self) -> None:
+        """Must be called only between batches."""
+        if self._spool_offset > _SPOOL_BYTES:
+            self._spool_offset = self._spool.truncate(0)
+
+    def poll(self) -> int | None:
+        """Returns the exit code, or the negative of a signal's number, once it has ended."""
+        if self._status is None and (found := os.waitpid(self._pid, os.WNOHANG))[0]:
+            self._status = os.waitstatus_to_exitcode(found[1])
+        return self._status
+
+    def send_signal(self, number: int, to_children: bool = False) -> None:
+        try:
+            os.kill(-self._pid if to_children else self._pid, number)
+        except ProcessLookupError:
+            pass
+
+    def stop(self, grace_seconds: float) -> None:
+        """Lets the process exit as a program does. Kills it after that time, and what is left."""
+        try:
+            self._batches.close()
+        except BrokenPipeError:
+            pass
+        until = time.monotonic() + grace_seconds
+        while self.poll() is None:
+            if time.monotonic() >= until:
+                self.send_signal(signal.SIGKILL)
+            time.sleep(_POLL_SECONDS)
+        self.send_signal(signal.SIGKILL, to_children=True)
+        self._spool.close()
+        for descriptor in (self._tokens, self._tokens_input, self.bell, self._bell_input):
+            os.close(descriptor)
+
+
+class _Process:
+    def __init__(
+        self, directory: str, settings: dict[str, Any], spool: Any, tokens: int, bell: int
+    ) -> None:
+        self._spool = spool
+        self._tokens = tokens
+        self._bell = bell
+        self._loader = Loader(lambda name: (p := f"{directory}/{name}", 0, os.path.getsize(p)))
+        self._importer = SnapshotImporter()
+        self._calls = CallRunner(settings["showsOutput"])
+        # The last function, its pickle, and the version of the global variables that it has set.
+        self._cached: tuple[Any, Wire, int] | None = None
+        # As in a task, a warning that the call does not handle is dropped.
+        if warning := settings["timeoutWarning"]:
+            signal.signal(signal.Signals[warning["signal"]], lambda *_: None)
+
+    def serve(self, initializer: Wire, snapshot: int | None, descriptor: int) -> NoReturn:
+        self._use_snapshot(snapshot)
+        self._record(self._calls.run(self._initialize, initializer))
+        os.write(self._bell, _RING.pack(INITIALIZED, 0))
+        batches = open(descriptor, "rb")
+        while size := int.from_bytes(batches.read(8), "big"):
+            wanted, drops, size = marshal.loads(batches.read(size))
+            calls = marshal.loads(batches.read(size))
+            for name in drops:
+                self._loader.shared.pop(name, None)
+            if wanted != snapshot and not self._use_snapshot(snapshot := wanted):
+                os.write(self._bell, _RING.pack(OUTDATED, 0))
+                continue
+            started = time.perf_counter()
+            self._run_batch(calls)
+            del calls
+            os.write(self._bell, _RING.pack(FINISHED, time.perf_counter() - started))
+        sys.exit(0)
+
+    def _use_snapshot(self, name: int | None) -> bool:
+        return self._importer.use(None if name is None else self._loader.read(name))
+
+    def _initialize(self, wire: Wire) -> None:
+        initializer, args = self._loader.load(wire)
+        if initializer is not None:
+            namespaces.initialize(initializer, args)
+
+    def _run_batch(self, calls: list[tuple[Wire, Wire]]) -> None:
+        size = 0
+        for call in calls:
+            size += self._record(self._calls.run(self._call, *call))
+            if size > _SPOOL_BYTES:
+                return
+            try:
+                os.read(self._tokens, 1)
+            except BlockingIOError:
+                return
+
+    def _call(self, function_wire: Wire, call_wire: Wire) -> object:
+        if self._cached and self._cached[1:] == (function_wire, namespaces.version):
+            function = self._cached[0]
+        else:
+            self._cached = None
+            [function] = self._loader.load(function_wire)
+            # Any other callable has state, of which each call must get its own copy.
+            if type(function) is FunctionType and not _has_state(function):
+                self._cached = (function, function_wire, namespaces.version)
+        args, kwargs = self._loader.load_call(call_wire)
+        return function(*args, **kwargs)
+
+    def _record(self, outcome: tuple[bool, bytes, bytes]) -> int:
+        has_raised, pickled, notes = outcome
+        self._spool.writelines([RECORD.pack(has_raised, len(pickled), len(notes)), pickled, notes])
+        self._spool.flush()
+        return len(pickled) + len(notes)
+
+
+def _has_state(function: FunctionType) -> bool:
+    return bool(
+        function.__closure__ or function.__defaults__ or function.__kwdefaults__ or vars(function)
+    )

@@ -1,0 +1,1 @@
+"""`Pool`, whose workers stay while there are calls."""
