@@ -84,6 +84,11 @@ export const benchmarks: readonly Benchmark[] = [
     measures: "Python's executor, beside submitit on Slurm and HyperQueue",
   },
   {
+    name: 'python-pool',
+    file: 'python/pool.ts',
+    measures: "Python's pool, beside dask.distributed and a process pool",
+  },
+  {
     name: 'commands',
     file: 'commands/main.ts',
     measures: 'ps, squeue and submit with short and long queues, beside the previous release',

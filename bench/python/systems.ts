@@ -10,7 +10,7 @@ import { startRealSlurm } from '#tests/support/slurm/real-slurm.ts';
 import { HYPERQUEUE } from '../tasks/contenders/hyperqueue.ts';
 import { runProgram } from '../tasks/contenders/run-command.ts';
 
-const PACKAGES = [HYPERQUEUE, 'submitit==1.5.4', 'nats-py==2.17.0', 'cloudpickle==3.1.3'];
+const MODULE_PACKAGES = ['nats-py==2.17.0', 'cloudpickle==3.1.3', 'msgpack==1.2.4'];
 
 interface Started {
   /** What the client's process needs to find the system. */
@@ -18,7 +18,7 @@ interface Started {
   stop(): Promise<unknown>;
 }
 
-const starters = {
+export const starters = {
   async mesozoo(): Promise<Started> {
     const cluster = await startCluster({ agents: 1 });
     const PYTHONPATH = resolve(import.meta.dirname, '../../integrations/python');
@@ -46,18 +46,28 @@ export const systemNames = Object.keys(starters) as SystemName[];
 /** In seconds. main.ts names each figure. */
 export type Round = Readonly<Partial<Record<'first' | 'next' | 'many' | 'chunked', number>>>;
 
+/** Returns the interpreter of a virtualenv with these packages and those of our module. */
+export async function ensurePython(
+  name: string,
+  packages: readonly string[],
+  directory: string,
+): Promise<string> {
+  const requirements = join(directory, 'requirements.txt');
+  writeFileSync(requirements, [...packages, ...MODULE_PACKAGES].join('\n'));
+  const bin = await ensureVirtualenv(name, requirements);
+  const python = join(bin, 'python');
+  // A user's pip would have compiled the packages, of which every call imports some.
+  await runProgram([python, '-m', 'compileall', '-q', join(bin, '../lib')]);
+  return python;
+}
+
 /** Starts the system in the empty `directory`, measures, and stops it. */
 export async function measureSystem(
   name: SystemName,
   directory: string,
   { rounds, calls }: { readonly rounds: number; readonly calls: number },
 ): Promise<Round[]> {
-  const requirements = join(directory, 'requirements.txt');
-  writeFileSync(requirements, PACKAGES.join('\n'));
-  const bin = await ensureVirtualenv('bench-python', requirements);
-  const python = join(bin, 'python');
-  // A user's pip would have compiled the packages, of which every call imports some.
-  await runProgram([python, '-m', 'compileall', '-q', join(bin, '../lib')]);
+  const python = await ensurePython('bench-python', [HYPERQUEUE, 'submitit==1.5.4'], directory);
   const { env, stop } = await starters[name](directory, python);
   try {
     const measured: Round[] = [];

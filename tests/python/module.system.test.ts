@@ -1,6 +1,6 @@
 /** The module of integrations/python and its guides, with the real nats-py on a real cluster. */
 import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { startCluster, type TestCluster } from '../cluster/harness.ts';
@@ -53,6 +53,23 @@ it.each([
   'ruff format --no-cache --check',
 ])('%s finds nothing', async (command) => {
   await python(['-m', ...command.split(' ')], { PYRIGHT_PYTHON_IGNORE_WARNINGS: '1' });
+});
+
+it("a pool's call runs once although its agent restarts", async () => {
+  const code = `
+import mesozoo, os, time
+def call():
+    open("starts", "a").write("x")
+    while not os.path.exists("go"): time.sleep(0.05)
+    return open("starts").read()
+print(mesozoo.Pool().submit(call).result())`;
+  const output = python(['-c', code], {}, cluster.directory);
+  const hasStarted = () => existsSync(join(cluster.directory, 'starts'));
+  await expect.poll(hasStarted, { timeout: 300_000 }).toBe(true);
+  await cluster.kill('agent-1');
+  writeFileSync(join(cluster.directory, 'go'), '');
+  cluster.start('agent-1');
+  expect(await output).toMatch(/^x$/m);
 });
 
 it('leaves a server that has no route to the leader', async () => {

@@ -172,6 +172,15 @@ class PoolTest(CommonCases, unittest.TestCase):
         pool._tracker.recent.clear()
         wait_until(lambda: pool.submit(list_blobs).result() == [])
 
+    def test_the_workers_of_this_host_read_a_huge_value_from_its_memory(self) -> None:
+        def inspect(array: Any) -> tuple[float, list[bool]]:
+            array += 1
+            paths = Path(os.environ["TMPDIR"]).glob("*/*")
+            return array.sum(), [one.is_symlink() for one in paths if one.stat().st_size > 10**7]
+
+        results = self.create(1).map(inspect, [numpy.zeros(2_000_000)] * 2)
+        self.assertEqual(list(results), [(2_000_000, [True])] * 2)
+
     def test_failures_before_a_call_runs(self) -> None:
         self.assertRaises(TypeError, self.executor.submit(str, threading.Lock()).result)
         self.expect_failure(self.create(python="/no/python").submit(str), "python", "/no/python")

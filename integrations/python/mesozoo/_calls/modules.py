@@ -154,7 +154,8 @@ def _stamp(path: str) -> object:
 
 
 _snapshots = _Snapshots()
-os.register_at_fork(after_in_child=lambda: setattr(_snapshots, "lock", threading.Lock()))
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=lambda: setattr(_snapshots, "lock", threading.Lock()))
 
 
 def take_snapshot(imports: frozenset[str]) -> Blob | None:

@@ -7,11 +7,13 @@ so their agents fetch the pack from its agent, also after this process has gone.
 import asyncio
 import logging
 import os
+from typing import cast
 
 from .._attachment import Attachment, create_pauses
 from .._calls.template import Template
 from .._cluster import Cluster
 from .._errors import MesozooError
+from .._types.replies import Task
 from .._waits import has_ended
 from .cancellation import kill
 from .packs import Pack
@@ -52,7 +54,7 @@ async def upload(cluster: Cluster, pack: Pack) -> None:
     is_sent = False
     try:
         for seconds in create_pauses():
-            task = await cluster._poll("task.get", {"taskId": task_id})
+            task = cast(Task, await cluster._poll("task.get", {"taskId": task_id}))
             if has_ended(task):
                 is_sent = task["state"] == "TASK_FINISHED"
                 return

@@ -7,6 +7,7 @@ the other then repeats the messages that are missing.
 From the pool:
 
 - `("blob", name)`: its body continues that blob.
+- `("link", name, path)`: that blob is at this path of the worker's host.
 - `("drop", names)`: no call will use these blobs again.
 - `("initializer", wire)`: precedes the first batch.
 - `("batch", ids, snapshot)`: its body has a function and arguments for each id.
@@ -15,7 +16,7 @@ From the pool:
 
 From the worker:
 
-- `("ready", seconds)`: the first message, with the time left to the task, or None.
+- `("ready", seconds, is_local)`: the first message, with the time left to the task, or None.
 - `("results", ids, seconds)`: its body has a record for each id. The id 0 is the initializer's.
 - `("returned", ids)`: these calls have not started, or were stopped on request.
 - `("slow",)`: the running call has outlasted its batch. Further batches are returned until it ends.

@@ -157,7 +157,7 @@ def _try_dump(error: BaseException) -> bytes:
     class Pickler(base):  # type: ignore[misc]
         def reducer_override(self, obj: Any) -> Any:
             # By default the constructor is called with `args`, which it may refuse or format again.
-            cls = type(obj)
+            cls: Any = type(obj)
             is_plain = cls.__reduce__ is BaseException.__reduce__ and cls not in self.dispatch_table
             if is_plain and hasattr(cls.__init__, "__code__"):
                 return vars(copyreg)["__newobj__"], (cls, *obj.args), vars(obj)

@@ -74,7 +74,7 @@ class Supervisor:
         for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda *_: None)
         end = os.getenv("MESOZOO_END_TIME")
-        self._link.send(("ready", end and float(end) - time.time()))
+        self._link.send(("ready", end and float(end) - time.time(), _sees(self._settings["probe"])))
         self._disconnect()
         while not self._is_stopped:
             self._wait()
@@ -161,6 +161,8 @@ class Supervisor:
             case ("blob", name):
                 with open(f"{self._directory}/{name}", "ab") as file:
                     file.write(body)
+            case ("link", name, path):
+                os.symlink(path, f"{self._directory}/{name}")
             case ("drop", names):
                 self._drops += names
                 for name in names:
@@ -353,6 +355,14 @@ def _listen(sandbox: str) -> socket.socket:
     os.close(directory)
     listener.listen()
     return listener
+
+
+def _sees(probe: list[str] | None) -> bool:
+    """Whether this process can open the descriptors of the pool's (../_pool/local.py)."""
+    try:
+        return probe is not None and os.readlink(probe[0]) == probe[1]
+    except OSError:
+        return False
 
 
 def _die_of(number: int) -> None:

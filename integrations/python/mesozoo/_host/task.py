@@ -40,7 +40,7 @@ def run_task(sandbox: str, settings: dict[str, Any]) -> int:
             "the hosts must share that directory, and a call that has ended must be submitted anew"
         )
         return refuse(sandbox, f"{problem}: {remedy}", kind="arguments")
-    loader = Loader(lambda name: (paths[places[name][0]], *places[name][1:]))
+    loader = Loader(lambda name: (paths[places[name][0]], places[name][1], places[name][2]))
     SnapshotImporter().use(None if snapshot is None else loader.read(snapshot))
     exit_code = EXIT_UNUSABLE_HOST
 

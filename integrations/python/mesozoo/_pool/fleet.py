@@ -16,7 +16,7 @@ from .._cluster import Cluster
 from .._environment import resolve_directory
 from .._errors import MesozooError, is_transient
 from .._waits import WaitReporter
-from . import lease
+from . import lease, local
 from .calls import Call
 from .turns import WORKER_LABEL, Turns
 from .worker import End, Listener, Worker
@@ -224,6 +224,7 @@ def _build_settings(template: Template) -> dict[str, Any]:
     fields = template.fields
     return {
         "isWorker": True,
+        "probe": local.create_probe(),
         "callsPerProcess": template.calls_per_process,
         "timeoutSeconds": fields.get("timeoutSeconds"),
         "timeoutWarning": fields.get("timeoutWarning"),

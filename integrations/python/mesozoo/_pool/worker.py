@@ -23,6 +23,7 @@ from .._errors import CallError, CallFailure, MesozooError
 from .._host.link import SOCKET_NAME, Link
 from .._types.replies import Task
 from .._waits import has_ended
+from . import local
 from .calls import Call
 
 _BLOB_PART_BYTES = 1024 * 1024
@@ -91,6 +92,7 @@ class Worker:
         self._channel: Channel | None = None
         self._attempt_id: str | None = None
         self._blobs: dict[int, weakref.ref[Blob]] = {}
+        self._is_local = False
         self._dropped: list[int] = []
         self._deadline: asyncio.Timeout | None = None
 
@@ -261,6 +263,9 @@ class Worker:
         for blob in blobs:
             if (name := blob.name) not in self._blobs:
                 self._blobs[name] = weakref.ref(blob, _create_recorder(self._dropped, name))
+                if self._is_local and (path := local.publish(blob)):
+                    self._link.send(("link", name, path))
+                    continue
                 view = memoryview(blob.data)
                 for start in range(0, len(view), _BLOB_PART_BYTES):
                     self._link.send(("blob", name), view[start : start + _BLOB_PART_BYTES])
@@ -294,7 +299,8 @@ class Worker:
                 listener.on_measured(next(iter(self.calls.values())), math.inf)
             case ("late", call_id):
                 listener.on_late(self, self.release(call_id))
-            case ("ready", seconds):
+            case ("ready", seconds, is_local):
+                self._is_local = is_local
                 assert self._attachment
                 self._attempt_id = self._attachment.attempt_id
                 self.is_queued = False

@@ -49,7 +49,9 @@ test('the notebook goes from pip install to a plot, on a joined host and on the 
     );
     const { cells } = JSON.parse(await run(host, 'cat sweep.ipynb'));
     const outputs = cells.flatMap((cell: { outputs?: object[] }) => cell.outputs ?? []);
-    expect(JSON.stringify(outputs)).toMatch(/error: 0\.0.*best rate and.*image\/png.*24 values/);
+    expect(JSON.stringify(outputs)).toMatch(
+      /error: 0\.0.*best rate and.*image\/png.*2000 points.*24 values/,
+    );
     expect(JSON.stringify(outputs)).toContain('24/24');
   }
   const version = await python(desk, "import importlib.metadata as m; print(m.version('mesozoo'))");
@@ -69,11 +71,12 @@ test("another account logs in as itself, and unpickles nobody else's results", a
   const program = `import mesozoo, os
 executor = mesozoo.Executor()
 print(executor.submit(lambda: os.popen("id -un").read().strip()).result())
+print(mesozoo.Pool().submit(lambda: os.popen("id -un").read().strip()).result())
 try: executor.fetch(1)
 except mesozoo.MesozooError as error: print(error.code)`;
-  expect(await python(desk, program, 'bob')).toBe('bob\nNOT_ALLOWED');
+  expect(await python(desk, program, 'bob')).toBe('bob\nbob\nNOT_ALLOWED');
   expect(await python(head, `import os; os.chdir("/")\n${program}`, 'root')).toBe(
-    'root\nNOT_ALLOWED',
+    'root\nroot\nNOT_ALLOWED',
   );
 });
 
@@ -82,11 +85,12 @@ test('a large argument and result pass between hosts, also with a context and no
   const program = `import mesozoo, socket
 there = {"constraints": [{"attribute": "hostname", "equals": "worker"}]}
 reverse = lambda data: (socket.gethostname(), data[::-1])
-for options, size in [({}, 100_000_000), ({"here": False, "python": "/mnt/venv/bin/python"}, 300_000)]:
-    host, data = mesozoo.Executor(**there, **options).submit(reverse, b"ab" * (size // 2)).result()
+laptop = {"here": False, "python": "/mnt/venv/bin/python"}
+for kind, options, size in [(mesozoo.Executor, {}, 100_000_000), (mesozoo.Executor, laptop, 5_000_000), (mesozoo.Pool, laptop, 10_000_000)]:
+    host, data = kind(**there, **options).submit(reverse, b"ab" * (size // 2)).result()
     print(host, data == b"ba" * (size // 2))`;
   await run(desk, `(${login}; mesozoo context add lab --use)`);
-  expect(await python(desk, program)).toBe('worker True\nworker True');
+  expect(await python(desk, program)).toBe('worker True\nworker True\nworker True');
   await run(desk, 'mesozoo context rm lab');
 });
 
@@ -96,17 +100,23 @@ def work(item):
     open(f"/mnt/started-{item}-{socket.gethostname()}", "w").close()
     while not os.path.exists("/mnt/go"): time.sleep(0.1)
     return item, socket.gethostname(), bytes(50_000)
-with mesozoo.Executor(cpus=0.1, placement="spread", unreachable_seconds=5) as executor:
-    values = list(executor.map(work, range(9)))
+options = {"cpus": 0.1, "placement": "spread", "unreachable_seconds": 5}
+with mesozoo.Executor(**options) as executor, mesozoo.Pool(**options) as pool:
+    first = executor.map(work, range(5))
+    while not all(future.running() for future in first.futures): time.sleep(0.1)
+    second = pool.map(work, range(5, 9))
+    values = [*first, *second]
 print([item for item, _, _ in values], "worker" in {host for _, host, _ in values})`;
   const output = python(desk, program);
   const listStarts = () => readdirSync(lab.outside).filter((name) => name.startsWith('started-'));
   await expect.poll(listStarts, PATIENT).toHaveLength(9);
-  expect(listStarts().join()).toContain('worker');
+  expect(listStarts().sort().join()).toMatch(/[0-4]-worker.*[5-8]-worker/);
   await worker.cutPower();
   await head.runOk('pkill -KILL -f "master/main.* --id master-1"');
   writeFileSync(join(lab.outside, 'go'), '');
   expect(await output).toMatch(/^\[0, 1, 2, 3, 4, 5, 6, 7, 8\] False$/m);
+  // Only the calls of the lost host have started again.
+  expect(listStarts().filter((name) => !name.endsWith('-worker'))).toHaveLength(9);
 });
 
 test('a call whose host is lost before its large result is fetched runs again', async () => {
