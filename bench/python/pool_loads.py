@@ -1,7 +1,7 @@
 """Runs the loads of pool.ts on two workers of one system, and prints their costs as JSON.
 
 Usage: pool_loads.py SYSTEM SCALE LOADS ROOT_PID [POOL_OPTIONS]. `SCALE` multiplies the counts of
-calls. The cpu time is that of ROOT_PID and its descendants: the client, the workers and the cluster.
+calls. The cpu time is that of ROOT_PID and its descendants: client, workers and cluster.
 """
 
 import concurrent.futures

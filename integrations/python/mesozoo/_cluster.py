@@ -52,7 +52,11 @@ class Cluster(Requester):
         return str((await self._submit(from_keywords(request), here, trace))["taskId"])
 
     async def _submit(
-        self, request: dict[str, Any], here: bool, trace: Mapping[str, str] | None = None
+        self,
+        request: dict[str, Any],
+        here: bool,
+        trace: Mapping[str, str] | None = None,
+        retry_seconds: float | None = None,
     ) -> dict[str, Any]:
         headers = {
             name: value
@@ -61,7 +65,7 @@ class Cluster(Requester):
         }
         # With a key, a retry after a lost reply returns the same task.
         keyed = {"idempotencyKey": _create_key(), **request}
-        return await self._send_task("task.submit", keyed, here, headers)
+        return await self._send_task("task.submit", keyed, here, headers, None, retry_seconds)
 
     async def _send_task(
         self,
@@ -70,6 +74,7 @@ class Cluster(Requester):
         here: bool,
         headers: dict[str, str],
         envelope: Mapping[str, object] | None = None,
+        retry_seconds: float | None = None,
     ) -> dict[str, Any]:
         """Sends the task as the request, or as the field `task` of the `envelope`."""
         if here or "cwd" in task:
@@ -82,7 +87,9 @@ class Cluster(Requester):
         # possible if the outcome is unknown, because the task may exist.
         keeps_marker = False
         try:
-            reply = await self.request(subject, request, idempotent=True, headers=headers)
+            reply = await self.request(
+                subject, request, idempotent=True, headers=headers, retry_seconds=retry_seconds
+            )
             keeps_marker = reply.get("keepsMarker", False)
             return reply
         except BaseException as error:

@@ -181,6 +181,21 @@ class PoolTest(CommonCases, unittest.TestCase):
         results = self.create(1).map(inspect, [numpy.zeros(2_000_000)] * 2)
         self.assertEqual(list(results), [(2_000_000, [True])] * 2)
 
+    def test_a_call_never_sees_what_an_earlier_one_has_done_to_a_large_argument(self) -> None:
+        def call(array: Any, action: str) -> float:
+            seen, kept = array.sum(), vars(sys).setdefault("kept", [])
+            if action == "write":
+                array[200_000] = 1
+            elif action == "keep":
+                kept.append(array[1:])
+            elif action == "write to the kept one":
+                kept[0][0] = 1
+            return float(seen + (action != "write") * array.sum())
+
+        actions = ["read", "read", "write", "read", "keep", "write to the kept one", "read"]
+        for array in (numpy.zeros(300_000), numpy.zeros(2_000_000)):
+            self.assertEqual(list(self.create(1).map(call, [array] * 7, actions)), [0] * 7)
+
     def test_failures_before_a_call_runs(self) -> None:
         self.assertRaises(TypeError, self.executor.submit(str, threading.Lock()).result)
         self.expect_failure(self.create(python="/no/python").submit(str), "python", "/no/python")

@@ -68,9 +68,11 @@ class Template:
             "files": [*self.fields.get("files", []), *files],
         }
 
-    async def submit(self, cluster: Cluster, request: dict[str, Any]) -> dict[str, Any]:
+    async def submit(
+        self, cluster: Cluster, request: dict[str, Any], retry_seconds: float | None = None
+    ) -> dict[str, Any]:
         try:
-            return await cluster._submit(request, self.here)
+            return await cluster._submit(request, self.here, None, retry_seconds)
         except MesozooError as error:
             if error.code == "NO_DIRECTORY":
                 error.add_note("If no host shares this directory, use here=False.")

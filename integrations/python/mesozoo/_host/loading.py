@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import io
 import marshal
-import os
 import pickle
 
 from . import namespaces
+from .mappings import read_private
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -19,9 +19,6 @@ if TYPE_CHECKING:
     Wire = bytes | tuple[int, int, tuple[bytes | int, ...], tuple[int, ...]]
     # Returns the path, offset and size of a blob.
     Locate = Callable[[int], tuple[str, int, int]]
-
-# A mapping holds a descriptor, so smaller blobs are copied.
-_MAPPED_BYTES = 1024 * 1024
 
 
 class Loader:
@@ -68,18 +65,7 @@ class Loader:
         return self.shared[name]
 
     def read(self, name: int) -> memoryview:
-        """Returns a private copy of a blob. A large one is copied only where it is written to."""
-        path, offset, size = self._locate(name)
-        with open(path, "rb") as file:
-            if size < _MAPPED_BYTES:
-                return memoryview(bytearray(os.pread(file.fileno(), size, offset)))
-            import mmap
-
-            gap = offset % mmap.ALLOCATIONGRANULARITY
-            mapped = mmap.mmap(
-                file.fileno(), gap + size, access=mmap.ACCESS_COPY, offset=offset - gap
-            )
-        return memoryview(mapped)[gap:]
+        return read_private(*self._locate(name))
 
 
 def load_shared(name: int) -> object:

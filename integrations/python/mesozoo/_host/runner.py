@@ -24,6 +24,7 @@ from . import namespaces
 from .importer import SnapshotImporter
 from .link import RECORD, split_records
 from .loading import Loader
+from .mappings import forget_mappings
 from .running import CallRunner
 
 TYPE_CHECKING = False
@@ -145,6 +146,7 @@ class _Process:
     def __init__(
         self, directory: str, settings: dict[str, Any], spool: Any, tokens: int, bell: int
     ) -> None:
+        self._directory = directory
         self._spool = spool
         self._tokens = tokens
         self._bell = bell
@@ -167,6 +169,7 @@ class _Process:
             calls = marshal.loads(batches.read(size))
             for name in drops:
                 self._loader.shared.pop(name, None)
+                forget_mappings(f"{self._directory}/{name}")
             if wanted != snapshot and not self._use_snapshot(snapshot := wanted):
                 os.write(self._bell, _RING.pack(OUTDATED, 0))
                 continue

@@ -14,7 +14,7 @@ from .._calls.pickling import Pickled
 from .._calls.template import Template
 from .._cluster import Cluster
 from .._environment import resolve_directory
-from .._errors import MesozooError, is_transient
+from .._errors import MesozooError
 from .._waits import WaitReporter
 from . import lease, local
 from .calls import Call
@@ -145,13 +145,12 @@ class Fleet:
             session_id = None if "lease" in request else await self._lease.get_session_id()
             try:
                 leased = {"lease": {"session": session_id}, **request}
-                return await self._template.submit(self._cluster, leased)
+                # Futures last through any outage.
+                return await self._template.submit(self._cluster, leased, math.inf)
             except MesozooError as error:
-                if session_id and error.code == "LEASE_ENDED":
-                    self._lease.forget(session_id)
-                # Futures last through any outage. A task that may exist ends with the lease.
-                elif not is_transient(error):
+                if session_id is None or error.code != "LEASE_ENDED":
                     raise
+                self._lease.forget(session_id)
 
     async def _tick(self) -> None:
         watcher = asyncio.create_task(self._watch_cluster())
