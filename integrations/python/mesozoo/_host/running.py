@@ -31,8 +31,9 @@ class CallRunner:
             self._streams.pop()
         self._pid = os.getpid()
         self._show = warnings.showwarning
-        # The caller's filters decide.
-        warnings.resetwarnings()
+        # The caller's filters decide, unless the task has its own in PYTHONWARNINGS.
+        if not sys.warnoptions:
+            warnings.resetwarnings()
         warnings.showwarning = self._record_warning
 
     def run(self, call: Callable[..., object], *args: object) -> tuple[bool, bytes, bytes]:

@@ -60,8 +60,9 @@ class Dispatcher:
         """Never blocks. Raises BAD_REQUEST if the client is closed, or in a forked process."""
         self._thread.require_usable()
         with self._calls_changed:
+            # In this order, Ctrl-C cannot leave a call that is awaited but never runs.
+            self._waiting.extend(calls)
             self._calls.update((call.id, call) for call in calls)
-        self._waiting.extend(calls)
         self._wake()
 
     def has_started(self, future: PoolFuture[Any]) -> bool:
@@ -109,9 +110,13 @@ class Dispatcher:
             self._thread.start(self._fleet.release()).result(_KILL_SECONDS)
 
     def _wake(self) -> None:
-        if not self._is_woken:
-            self._is_woken = True
-            self._call_soon(self._on_woken)
+        try:
+            if not self._is_woken:
+                self._is_woken = True
+                self._call_soon(self._on_woken)
+        except KeyboardInterrupt:
+            self._is_woken = False
+            raise
 
     def _call_soon(self, callback: Callable[[], object]) -> None:
         with suppress(RuntimeError):  # The client has been closed.
