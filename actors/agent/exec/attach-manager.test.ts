@@ -197,6 +197,7 @@ describe('a client', () => {
 it("connects to a socket only by a name in the task's own sandbox", () => {
   const world = running({});
   const client = new Client(world);
+  client.heartbeat({ input: false });
   client.send({ type: 'connect', channel: 1, socket: 'calls.socket' });
   for (const socket of ['../b.1/calls.socket', '/run/a.socket', '..', '', 'a\0', 'a\n'])
     client.send({ type: 'connect', channel: 2, socket });

@@ -24,6 +24,8 @@ from .worker import End, Listener, Worker
 _TICK_SECONDS = 0.5
 # Without `max_workers`, at most as many workers start at once as run, but within these bounds.
 _STARTS_MIN, _STARTS_MAX = 4, 64
+# If a worker has been queued for this long, further ones would only queue too.
+_FULL_SECONDS = 1
 # After a worker has failed to start although others run.
 _START_PAUSE_SECONDS = 5
 _GRACE_SECONDS = 3
@@ -65,6 +67,7 @@ class Fleet:
         """`waiting_count` is that of the calls which no worker has taken."""
         self._waiting_count = waiting_count
         serving = starting = 0
+        is_full = False
         now = time.monotonic()
         for worker in self.workers:
             worker.is_retiring |= now >= worker.retires_at and worker.answer_count > 0
@@ -73,9 +76,10 @@ class Fleet:
                     worker.stop(self._settings["killGraceSeconds"])
             elif worker.ready_at is None:
                 starting += 1
+                is_full |= worker.is_queued and now > worker.created_at + _FULL_SECONDS
             else:
                 serving += 1
-        if waiting_count <= starting or self._is_closed or now < self._paused_until:
+        if waiting_count <= starting or is_full or self._is_closed or now < self._paused_until:
             return
         max_workers = self._template.max_workers
         starts_max = min(_STARTS_MAX, max_workers or max(_STARTS_MIN, serving))

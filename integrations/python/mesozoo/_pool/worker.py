@@ -66,6 +66,7 @@ class Worker:
     def __init__(self, cluster: Cluster, listener: Listener, initializer: Pickled) -> None:
         self.task_id = ""
         self.number = 0
+        self.created_at = time.monotonic()
         self.is_queued = True
         self.ready_at: float | None = None
         self.idle_since = 0.0
