@@ -14,7 +14,7 @@ import msgpack
 import nats.errors
 from nats.aio.msg import Msg
 
-from ._connection.requester import Requester, create_inbox
+from ._connection.requester import Requester, create_inbox, pack
 from ._errors import MesozooError, is_transient
 
 _TICK_SECONDS = 0.5
@@ -263,7 +263,7 @@ class Attachment:
         # nats-py would buffer the message during an outage. We repeat it afterwards anyway.
         if self._connection.is_connected:
             with suppress(nats.errors.Error):
-                await self._connection.publish(self._subject, msgpack.packb(message))
+                await self._connection.publish(self._subject, pack(message))
 
     async def _receive(self, delivery: Msg) -> None:
         message = msgpack.unpackb(delivery.data)

@@ -93,8 +93,8 @@ class TaskFiles:
 
         if end is None:
             first = await read(offset, next_length)
-            end, offset = first["size"], offset + len(first["data"])
-            requested = offset
+            end = int(first["size"])
+            requested = offset = offset + len(first["data"])
             yield first["data"]
         try:
             while offset < end:

@@ -98,8 +98,8 @@ def _create_backend_class() -> Any:
 
         def _get_pool(self, count: int | None) -> Pool:
             if count not in self._pools:
-                limit = {} if count is None else {"max_workers": count}
-                self._pools[count] = Pool(**{"name": "joblib", **limit, **self._options})
+                defaults: dict[str, Any] = {"name": "joblib", "max_workers": count}
+                self._pools[count] = Pool(**(defaults | self._options))
             return self._pools[count]
 
     return Backend

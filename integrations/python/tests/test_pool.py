@@ -124,6 +124,12 @@ class PoolTest(CommonCases, unittest.TestCase):
         Path("go").touch()
         self.assertEqual(first.result(), "a")
 
+    def test_shutdown_does_not_wait_for_a_worker_that_cannot_start(self) -> None:
+        pool = self.create(cpus=9999)
+        futures = pool.map(str, "ab").futures
+        pool.shutdown(cancel_futures=True)
+        self.assertTrue(all(future.cancelled() for future in futures))
+
     def test_a_call_that_the_cluster_interrupts_runs_again_unless_it_must_not(self) -> None:
         def call(name: str) -> str:
             append(name)

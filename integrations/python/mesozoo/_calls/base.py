@@ -26,6 +26,7 @@ _MIB_PER_UNIT = {"M": 1, "G": 1024, "T": 1024**2}
 class Closable(Owner, Protocol):
     def is_in_callback(self) -> bool:
         """Whether this thread settles the futures, and so cannot wait for them."""
+        ...
 
     async def close(self) -> None:
         """Waits until all futures are done, and then releases everything."""

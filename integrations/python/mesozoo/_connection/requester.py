@@ -7,7 +7,7 @@ import re
 import time
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
-from typing import Any
+from typing import Any, cast
 
 import msgpack
 import nats.errors
@@ -68,7 +68,7 @@ class Requester:
         self, subject: str, request: Mapping[str, object], retry_seconds: float
     ) -> dict[str, Any]:
         """Sends an idempotent request in MessagePack, so that the reply's `data` is bytes."""
-        return await self._send(subject, msgpack.packb(to_json(request)), True, None, retry_seconds)
+        return await self._send(subject, pack(to_json(request)), True, None, retry_seconds)
 
     async def _send(
         self,
@@ -163,6 +163,10 @@ class Requester:
         if not self.connection.is_connected:
             raise MesozooError("UNAVAILABLE", "there is no connection to the cluster")
         return self.connection
+
+
+def pack(message: Mapping[str, object]) -> bytes:
+    return cast(bytes, msgpack.packb(message))
 
 
 def create_inbox(connection: Client, subject: str) -> str:

@@ -308,7 +308,8 @@ class Tracker:
             raise
         del self._loads[future]
         # Jupyter shows the call's warnings and output in the cell of the latest submission.
-        await self._settler.run(partial(self._context.copy().run, future._settle, outcome))
+        context = self._context.copy()
+        await self._settler.run(lambda: context.run(future._settle, outcome))
         self._forget(future)
 
     async def _rerun(self, future: CallFuture[Any]) -> Result:

@@ -23,7 +23,7 @@ from .._errors import MesozooError
 from .._host.link import INITIALIZER_ID, split_records
 from .batches import Batcher
 from .calls import Call, PoolFuture
-from .fleet import Fleet
+from .fleet import FULL_SECONDS, Fleet
 from .worker import End, Worker
 
 _KILL_SECONDS = 10
@@ -79,6 +79,9 @@ class Dispatcher:
         """Cancels these calls, or all, unless they have started. Never blocks."""
         chosen = list(self._calls.values()) if futures is None else [one.call for one in futures]
         calls = [call for call in chosen if call]
+        # As in a process pool, the first call has started once a process is starting for it.
+        if futures is None and calls and not any(one.ready_at for one in list(self._fleet.workers)):
+            self._call_soon(partial(self._recall_unless_starting, calls.pop(0)))
         for call in calls:
             call.is_unwanted = True
         self._call_soon(partial(self._recall, calls))
@@ -195,6 +198,13 @@ class Dispatcher:
             queue = [self._waiting.popleft() for _ in range(len(self._waiting))]
             self.on_returned(queue)
 
+    def _recall_unless_starting(self, call: Call) -> None:
+        def check() -> None:
+            if all(worker.is_waiting for worker in self._fleet.workers):
+                self._recall([call])
+
+        self._thread.loop.call_later(FULL_SECONDS, check)
+
     def _cancel(self, calls: list[Call]) -> None:
         self._settler.post(lambda: [call.future.cancel() for call in calls])
 
@@ -224,7 +234,7 @@ class Dispatcher:
         has_raised, start, middle, end = bounds
         if end > middle:
             context = next(iter(worker.calls.values())).function.context
-            self._settler.post(partial(context.run, show_notes, records[middle:end]))
+            self._settler.post(lambda: context.run(show_notes, records[middle:end]))
         worker.on_initialized()
         if has_raised:
             pickled = bytes(records[start:middle])

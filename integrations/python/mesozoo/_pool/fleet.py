@@ -25,7 +25,7 @@ _TICK_SECONDS = 0.5
 # Without `max_workers`, at most as many workers start at once as run, but within these bounds.
 _STARTS_MIN, _STARTS_MAX = 4, 64
 # If a worker has been queued for this long, further ones would only queue too.
-_FULL_SECONDS = 1
+FULL_SECONDS = 1
 # After a worker has failed to start although others run.
 _START_PAUSE_SECONDS = 5
 _GRACE_SECONDS = 3
@@ -76,7 +76,7 @@ class Fleet:
                     worker.stop(self._settings["killGraceSeconds"])
             elif worker.ready_at is None:
                 starting += 1
-                is_full |= worker.is_queued and now > worker.created_at + _FULL_SECONDS
+                is_full |= worker.is_queued and now > worker.created_at + FULL_SECONDS
             else:
                 serving += 1
         if waiting_count <= starting or is_full or self._is_closed or now < self._paused_until:
@@ -179,7 +179,7 @@ class Fleet:
         for worker in self.workers:
             worker.send_drops()
             if worker.ready_at is None:
-                worker.is_retiring |= worker.is_queued and self._waiting_count == 0
+                worker.is_retiring |= worker.is_waiting and self._waiting_count == 0
             elif not worker.calls and worker.idle_since <= since:
                 worker.is_retiring = True
 

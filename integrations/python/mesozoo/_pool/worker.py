@@ -67,7 +67,8 @@ class Worker:
         self.task_id = ""
         self.number = 0
         self.created_at = time.monotonic()
-        self.is_queued = True
+        # A queued task waits for resources. A waiting one may also wait for a dependency.
+        self.is_queued = self.is_waiting = True
         self.ready_at: float | None = None
         self.idle_since = 0.0
         # See turns.py. It is later than `ready_at` if the initializer is slow.
@@ -232,6 +233,7 @@ class Worker:
         task = cast(Task, await self._cluster._poll("task.get", {"taskId": self.task_id}))
         self.number = task["number"]
         self.is_queued = task["state"] == "TASK_QUEUED"
+        self.is_waiting = self.is_queued or task["state"] == "TASK_BLOCKED"
         return task
 
     def _is_over(self, task: Task) -> bool:
@@ -240,12 +242,12 @@ class Worker:
         if self._attempt_id is None:
             return False
         is_active = task["state"] in (*_ACTIVE_STATES, "TASK_UNREACHABLE")
-        return not is_active or task["attempt"]["attemptId"] != self._attempt_id
+        return not is_active or task.get("attempt", {}).get("attemptId") != self._attempt_id
 
     async def _explain(self, task: Task) -> End:
         if not has_ended(task):
-            attempts = [*task.get("earlierAttempts", []), task["attempt"]]
-            ours = [one for one in attempts if one["attemptId"] == self._attempt_id]
+            attempts = [*task.get("earlierAttempts", []), task.get("attempt")]
+            ours = [one for one in attempts if one and one["attemptId"] == self._attempt_id]
             requeue = ours[0].get("requeue") if ours else None
             cause = requeue.get("message") if requeue else None
             problem = f"was interrupted: {cause}" if cause else "was interrupted"
@@ -304,7 +306,7 @@ class Worker:
                 self._is_local = is_local
                 assert self._attachment
                 self._attempt_id = self._attachment.attempt_id
-                self.is_queued = False
+                self.is_queued = self.is_waiting = False
                 self.ready_at = self.idle_since = self.turn_starts_at = time.monotonic()
                 if seconds is not None:
                     self.retires_at = self.ready_at + seconds / 2
