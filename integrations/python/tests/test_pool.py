@@ -265,6 +265,15 @@ print(pool.submit(os.getenv, "MESOZOO_TASK_NUMBER").result(), flush=True)
         process = self.enterContext(subprocess.Popen([sys.executable, "-Bc", program], **pipes))
         return process, process.stdout.readline().strip()
 
+    def test_a_call_after_the_last_exit_handler_is_refused(self) -> None:
+        program = """
+import atexit
+atexit.register(lambda: pool.submit(str))
+import mesozoo
+pool = mesozoo.Pool()"""
+        ended = subprocess.run([sys.executable, "-Bc", program], capture_output=True, text=True)
+        self.assertIn("RuntimeError: cannot schedule new futures after", ended.stderr)
+
     def test_workers_end_with_their_program(self) -> None:
         sleep = "pool.submit(time.sleep, 600).result()"
         killed, orphan = self.start_program(sleep)

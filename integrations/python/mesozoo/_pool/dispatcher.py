@@ -109,6 +109,8 @@ class Dispatcher:
                 self._calls_changed.wait_for(lambda: not self._calls)
 
     def release_at_exit(self) -> None:
+        problem = "cannot schedule new futures after interpreter shutdown"
+        self.create_broken_error = partial(RuntimeError, problem)
         with suppress(MesozooError, TimeoutError, concurrent.futures.CancelledError):
             self._thread.start(self._fleet.release()).result(_KILL_SECONDS)
 
