@@ -19,6 +19,8 @@ from typing import Any, Protocol
 # How long after its SIGINT Jupyter's request to shut down may arrive.
 _SHUTDOWN_SECONDS = 1
 _POLL_SECONDS = 0.02
+# A short wait at exit needs no explanation.
+_SILENT_EXIT_SECONDS = 5
 
 _log = logging.getLogger("mesozoo")
 
@@ -107,6 +109,9 @@ def _before_exit() -> None:
     error = getattr(sys, "last_value", None) if is_script else None
     try:
         if not isinstance(error, KeyboardInterrupt):
+            until = time.monotonic() + _SILENT_EXIT_SECONDS
+            while any(one.count_unsettled() for one in targets) and time.monotonic() < until:
+                time.sleep(_POLL_SECONDS)
             if count := sum(target.count_unsettled() for target in targets):
                 _log.warning("mesozoo: waiting for %d calls at exit; Ctrl-C cancels them", count)
             for target in targets:
