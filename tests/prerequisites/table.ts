@@ -439,7 +439,7 @@ const table = {
       'tests/operations/rotation/rotation.w',
     ],
     packages: virtualenv,
-    download: ['nats-py and cloudpickle from PyPI', ensurePythonModule],
+    download: ['nats-py, msgpack and cloudpickle from PyPI', ensurePythonModule],
   },
   Jupyter: {
     suites: ['tests/python/', 'tests/hosts/lab/python/', 'tests/architecture/languages.'],
