@@ -49,8 +49,9 @@ async function run(
   return { stdout, requests: cli.requests };
 }
 
+/** No whole task says why it waits, so the request for only that stays. */
 function omitFields(request: { fields?: unknown }): void {
-  delete request.fields;
+  if (String(request.fields) !== 'number,wait') delete request.fields;
 }
 
 test.each(['ada', 'eve'])('all fields together are the view that %s may see', (user) => {

@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { FakeClock } from '#actors/testing/fake-clock.ts';
+import { decodeLines } from '../../format/line-splitter.ts';
 import { FakeCluster, FakeTask, taskView } from '../../testing/fake-cluster.ts';
 import { parseJob } from './job.ts';
 import { runJob } from './run.ts';
@@ -14,7 +15,7 @@ async function start(fields: object = {}) {
   const seen: string[] = [];
   const ended = runJob(connection, job, {
     changed: ({ state }) => seen.push(state),
-    lines: (_, __, lines) => seen.push(...lines),
+    lines: (_, __, lines) => seen.push(...decodeLines(lines)),
     gap: (message) => seen.push(message),
   });
   const pass = async (milliseconds: number) => {
