@@ -1,7 +1,7 @@
 """A byte stream between this process and a running task, through its agent and not the master.
 
-This is the client's side of protocol/agents/attachment.ts, for one channel at a time. Messages may
-be lost, so bytes are numbered, acknowledged, and repeated from the first that is missing.
+This is the client's side of docs/reference/tasks/streams.md, for one channel at a time. Messages
+may be lost, so bytes are numbered, acknowledged, and repeated from the first that is missing.
 """
 
 import asyncio
@@ -25,6 +25,8 @@ _SUSPICIOUS_TICKS = 6
 _TIMEOUT_TICKS = 20
 _MESSAGE_BYTES = 256 * 1024
 _ENVELOPE_BYTES = 128
+# With this much in flight, the agent holds further bytes back until they fill a message.
+_UNACKNOWLEDGED_BYTES_MAX = 32 * 1024
 _INPUT_CHANNEL = 0
 
 
@@ -96,7 +98,7 @@ class Channel:
             data = message["data"][known:]
             self._received += len(data)
             # Small messages are acknowledged at the next tick, which halves a round trip's cost.
-            if known > 0 or self._received - self._reported >= self._window / 4:
+            if known > 0 or self._received - self._reported >= _UNACKNOWLEDGED_BYTES_MAX:
                 self._is_ack_due = True
                 self._wake()
             if data:
