@@ -1,4 +1,7 @@
-/** Failed GPUs and health checks (decision 121), with a real master and a real agent on a fake host. */
+/**
+ * Failed GPUs and health checks (docs/design/scheduling.md#health-readings), with a real master and
+ * a real agent on a fake host.
+ */
 
 import { expect, test } from 'vitest';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';

@@ -1,4 +1,7 @@
-/** Prefetching (decision 66), with a real master and a real agent on a fake host with one cpu. */
+/**
+ * Prefetching (docs/design/scheduling.md#series-of-short-tasks), with a real master and a real
+ * agent on a fake host with one cpu.
+ */
 import { expect, test } from 'vitest';
 import { NOTHING } from '#protocol/resources/resources.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';

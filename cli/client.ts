@@ -1,6 +1,7 @@
 /**
  * The entry point for programs that run tasks (`import … from 'mesozoo/client'`). It finds the
- * cluster, logs in, submits, waits and follows with the command line's own functions (decision 117).
+ * cluster, logs in, submits, waits and follows with the command line's own functions
+ * (docs/design/actors.md#javascript).
  */
 
 import { EventEmitter, on } from 'node:events';

@@ -1,8 +1,8 @@
 /**
  * Bundles a program and its imports into CommonJS for cli/launcher/bundle-loader.cjs, so that no
  * types are stripped and no modules are linked at start-up. The command line is split into chunks
- * that are evaluated on first use (decision 27); each long-lived program is a single file (decision
- * 53).
+ * that are evaluated on first use (docs/design/actors.md#bundles-and-code-cache); each long-lived
+ * program is a single file (docs/design/actors.md#idle-memory).
  */
 import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';

@@ -1,4 +1,7 @@
-/** A cluster on a busy host keeps its leaders, and still replaces those that fail (decision 65). */
+/**
+ * A cluster on a busy host keeps its leaders, and still replaces those that fail
+ * (docs/design/actors.md#busy-hosts).
+ */
 import { describe, expect, test } from 'vitest';
 import { Cluster, type Pending, subjects } from '#actors/coord/testing/cluster.ts';
 import { scaleRuns } from '#tests/long-form.ts';

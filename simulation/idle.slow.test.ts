@@ -1,6 +1,6 @@
 /**
- * Tests an idle cluster (decision 53): its background activity, and that quiescence does not slow
- * down failover.
+ * Tests an idle cluster (docs/design/actors.md#idle-clusters): its background activity, and that
+ * quiescence does not slow down failover.
  */
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { leaseRemainingMs } from '#actors/client/session/lease.ts';

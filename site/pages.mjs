@@ -9,7 +9,7 @@ import { createMarkdownRenderer } from 'vitepress';
 import { markdownOptions } from './markdown.mjs';
 import { getAddress, INDEX, isImage } from './paths.mjs';
 
-const DECISIONS_INDEX = 'docs/decisions/README.md';
+const DESIGN_INDEX = 'docs/design/README.md';
 const EXAMPLE_LANGUAGES = ['c', 'java', 'js', 'json', 'py', 'sh', 'ts', 'xml', 'yaml'];
 const SOURCE_PAGE_SETTINGS = { sidebar: false, aside: false, prev: false, next: false };
 
@@ -50,7 +50,7 @@ export function findProblems(pages) {
         problems.push(`${prefix}: ${path} has no such heading`);
     }
     if (!isInDocs(source) || source === INDEX) continue;
-    const index = /^docs\/decisions\/\d/.test(source) ? DECISIONS_INDEX : INDEX;
+    const index = /^docs\/design\/(?!README)/.test(source) ? DESIGN_INDEX : INDEX;
     if (!pages.get(index).links.some(({ path }) => path === source))
       problems.push(`${source}: not in the index; add a link to ${index}`);
   }

@@ -74,7 +74,7 @@ export class MessageDispatcher {
       return;
     }
     // An agent on a copied disk has the id, and so the subject, of its original. The incarnation
-    // says which of the two processes the master means (decision 137).
+    // says which of the two processes the master means (docs/design/hosts.md#copies).
     if (message.incarnation !== undefined && message.incarnation !== this.deps.incarnation) return;
     for (const single of splitMasterMessage(message)) this.dispatch(single);
   }

@@ -17,7 +17,8 @@ export interface SendOptions extends Abortable {
   readonly trace?: TraceContext | undefined;
   /**
    * For a master's long reply without binary data. It travels as JSON and its strings are not
-   * validated, because a new process is fast only in native code (decision 129).
+   * validated, because a new process is fast only in native code
+   * (docs/design/actors.md#lists-with-fields).
    */
   readonly hasLongReply?: boolean | undefined;
 }

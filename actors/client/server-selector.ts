@@ -1,7 +1,7 @@
 /**
  * Moves a connection to another NATS server if its peer, such as the leading master, answers only
- * there (decision 112). NATS forwards a message over one route at most, so one missing route cuts
- * off the clients of a server that is otherwise healthy.
+ * there (docs/design/hosts.md#missing-routes). NATS forwards a message over one route at most, so
+ * one missing route cuts off the clients of a server that is otherwise healthy.
  *
  * A *check* asks the peer through the current server at every step. From the second step on, it
  * also asks through the other servers. While the peer answers nowhere, as in a failover, the

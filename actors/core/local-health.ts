@@ -2,7 +2,7 @@
  * Local health (Dadgar, Phillips and Currey 2018, "Lifeguard"): a process whose own timers fire
  * late runs on a busy host, so it expects pauses of its peers, and longer ones of its own. The
  * allowance is added to timeouts that detect failures. It is zero on a host that keeps up, and no
- * safety argument depends on it (decision 65).
+ * safety argument depends on it (docs/design/actors.md#busy-hosts).
  */
 
 /** Any host makes a timer this late now and then. */

@@ -1,6 +1,7 @@
 /**
- * The trusted clock, by which old data is deleted (decision 161). It compares the wall clock with
- * the host's uptime, with the time that the previous process has stored, and with other processes.
+ * The trusted clock, by which old data is deleted (docs/design/tasks.md#the-trusted-clock). It
+ * compares the wall clock with the host's uptime, with the time that the previous process has
+ * stored, and with other processes.
  */
 import type { ClockReport } from '#protocol/tasks/in-use.ts';
 import type { Clock, Ports, TrustedClock } from '../ports/actor.ts';

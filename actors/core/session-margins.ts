@@ -1,7 +1,7 @@
 /**
- * The safety margins of session leases (decision 21). To keep two clients from holding one lock, a
- * client must consider its session lost before the leader may expire it. Both count from the last
- * heartbeat that a majority knows of.
+ * The safety margins of session leases (docs/design/sessions.md#margins). To keep two clients from
+ * holding one lock, a client must consider its session lost before the leader may expire it. Both
+ * count from the last heartbeat that a majority knows of.
  *
  * | client | trusts its session for at most | the leader waits |
  * | --- | --- | --- |
@@ -59,7 +59,7 @@ export function urgentReportAfterMs(timeoutMs: number, reportIntervalMs: number)
 
 /**
  * The leader expires a master's session up to `stepsMax` steps late, if the master has asked for
- * that and is still connected to NATS (decision 65). The master's lease does not count the
- * extension, so it only widens the gap between two leaders.
+ * that and is still connected to NATS (docs/design/actors.md#busy-hosts). The master's lease does
+ * not count the extension, so it only widens the gap between two leaders.
  */
 export const sessionExtension = { stepMs: 1000, stepsMax: 8 } as const;

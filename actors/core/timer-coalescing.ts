@@ -1,7 +1,7 @@
 /**
  * Timer coalescing. Periodic work runs when the wall clock passes a multiple of its period, so the
  * timers of one process share a wakeup, and the processes of one host share a round of the quorum
- * (decision 53).
+ * (docs/design/actors.md#timer-coalescing).
  */
 import type { Clock } from '../ports/actor.ts';
 

@@ -1,4 +1,4 @@
-/** Every requeue has a bound and a cause (decision 158). */
+/** Every requeue has a bound and a cause (docs/design/tasks.md#bounds-of-requeues). */
 
 import { expect, test } from 'vitest';
 import type { StatusUpdate } from '#protocol/agents/messages.ts';

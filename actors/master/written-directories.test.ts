@@ -1,4 +1,7 @@
-/** A directory or account that a request merely names is proved at the submission (decision 140). */
+/**
+ * A directory or account that a request merely names is proved at the submission
+ * (docs/design/scheduling.md#prerequisites-of-a-launch).
+ */
 import { expect, test } from 'vitest';
 import type { Obstacle } from '#protocol/agents/prerequisites.ts';
 import { unpack } from '#protocol/core/codec.ts';

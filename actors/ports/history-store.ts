@@ -1,7 +1,7 @@
 /**
  * The port to one master's replica of the task history: completed tasks that were removed from the
- * znode tree (decisions 29 and 162). A record is *full* at first. Later it is *compacted*: it loses
- * the script, the environment and the files.
+ * znode tree (docs/design/tasks.md#the-history and docs/design/tasks.md#compaction). A record is
+ * *full* at first. Later it is *compacted*: it loses the script, the environment and the files.
  */
 import type { NumberRanges } from '#protocol/tasks/in-use.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';

@@ -1,7 +1,8 @@
 /**
- * Keeps the servers of two clusters apart if they share a NATS account (decision 133). A server
- * names its cluster in what it sends to other servers, and drops what names another cluster. This
- * guards against accidents only: NATS' permissions decide who may pose as a server.
+ * Keeps the servers of two clusters apart if they share a NATS account
+ * (docs/design/consensus.md#a-second-cluster). A server names its cluster in what it sends to other
+ * servers, and drops what names another cluster. This guards against accidents only: NATS'
+ * permissions decide who may pose as a server.
  */
 
 import { createHmac } from 'node:crypto';

@@ -1,6 +1,7 @@
 /**
- * Keeps two coords or masters with one identity from running at once (decision 137). A server asks
- * for its original before it starts. It then repeats its claim, for one that was out of reach.
+ * Keeps two coords or masters with one identity from running at once (docs/design/hosts.md#copies).
+ * A server asks for its original before it starts. It then repeats its claim, for one that was out
+ * of reach.
  *
  * That happens when a disk or a virtual machine is copied. A claim is a message with the process's
  * id, its location, and the time since which it has been serving.

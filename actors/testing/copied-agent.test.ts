@@ -1,4 +1,4 @@
-/** Real agents with copies of one disk, and a real master (decision 137). */
+/** Real agents with copies of one disk, and a real master (docs/design/hosts.md#copies). */
 
 import { expect, test } from 'vitest';
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';

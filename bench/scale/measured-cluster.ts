@@ -124,7 +124,10 @@ export class MeasuredCluster {
       .filter((line) => line.includes(`"${message}"`)).length;
   }
 
-  /** Returns the seconds by which a master has at most asked to extend its session (decision 65). */
+  /**
+   * Returns the seconds by which a master has at most asked to extend its session
+   * (docs/design/actors.md#busy-hosts).
+   */
   readExtensionSeconds(masterId: string): number {
     const extensions = globSync(this.data.logPath('master-*'))
       .flatMap(readLines)

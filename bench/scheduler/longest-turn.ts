@@ -1,6 +1,7 @@
 /**
  * Prints a leading master's longest turn, in cpu time, during each operation whose work grows with
- * the data (decision 86). The master is real; the quorum, the agents and the network are virtual.
+ * the data (docs/design/masters.md#bounded-turns). The master is real; the quorum, the agents and
+ * the network are virtual.
  *
  *   npm run bench -- turns [--tasks 100000] [--agents 5000] [--only queue,running]
  */

@@ -96,7 +96,8 @@ export interface CommandConnectOptions {
 }
 
 /**
- * Connects with a login or, in a task that has none, through its agent (decision 119).
+ * Connects with a login or, in a task that has none, through its agent
+ * (docs/design/access.md#a-task-without-a-login).
  *
  * `name` is that of a top-level command, or of a Slurm command.
  * Rejects as `resolveAddress` and `connectCluster` do.

@@ -1,5 +1,6 @@
 /**
- * Runs a program from the bundle that scripts/bundle.ts builds (decision 27).
+ * Runs a program from the bundle that scripts/bundle.ts builds
+ * (docs/design/actors.md#bundles-and-code-cache).
  *
  * An installed package ships its bundles in dist/. A clone caches them in node_modules/.cache and
  * rebuilds one when a source file has changed. The sources run directly if the bundler is missing,

@@ -74,7 +74,7 @@ export function toJobState({ state, reason, attempt, killRequested }: JobTask): 
   if (state === 'TASK_RUNNING' && attempt?.suspendedAtMs !== undefined) return 'SUSPENDED';
   // The master sends short jobs to an agent ahead of their turn, and marks such a prefetched
   // attempt with a final `p`. It may still wait there, and may return to the queue, so it must not
-  // appear as RUNNING (decision 66).
+  // appear as RUNNING (docs/design/scheduling.md#series-of-short-tasks).
   if (state === 'TASK_STAGING' && attempt?.attemptId.endsWith('p')) return 'CONFIGURING';
   if (!isFinal(state)) return jobStates[state];
   // A job that was cancelled while its agent was unreachable may end as lost. It must not appear as

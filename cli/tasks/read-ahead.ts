@@ -1,4 +1,7 @@
-/** Reads a list in descending order of number, with two requests in flight (decision 129). */
+/**
+ * Reads a list in descending order of number, with two requests in flight
+ * (docs/design/actors.md#lists-with-fields).
+ */
 
 interface Page {
   readonly tasks: readonly { readonly number: number }[];

@@ -1,5 +1,6 @@
 /**
- * Quiescence of one quorum member: the idle mode in which heartbeats are rare (decision 53).
+ * Quiescence of one quorum member: the idle mode in which heartbeats are rare
+ * (docs/design/actors.md#quiescence).
  *
  * While the quorum is idle the leader works in rounds. It sends one heartbeat, announces how long
  * the next one may take, and waits for a majority to acknowledge the heartbeat. The other members

@@ -1,7 +1,7 @@
 /**
- * The move of volumes to another agent (decision 166). Each volume has two copies meanwhile: the one
- * that counts, and a *spare*, which no task may use. The leading master runs this statechart, and
- * stores its state in the volumes' records.
+ * The move of volumes to another agent (docs/design/services.md#moving-volumes). Each volume has
+ * two copies meanwhile: the one that counts, and a *spare*, which no task may use. The leading
+ * master runs this statechart, and stores its state in the volumes' records.
  */
 import { setup } from 'xstate';
 

@@ -1,6 +1,7 @@
 /**
- * The leading master's requests to one URL, the webhook's or the heartbeat's (decision 160). One
- * request is under way at a time, and a pause follows each, in which changes accumulate.
+ * The leading master's requests to one URL, the webhook's or the heartbeat's
+ * (docs/design/masters.md#alerts). One request is under way at a time, and a pause follows each, in
+ * which changes accumulate.
  */
 import { assign, setup } from 'xstate';
 

@@ -1,7 +1,8 @@
 /**
- * How a master keeps track of the task requests that it hears (decision 95). A master that does not
- * lead subtracts the leader's receipts from them. Whenever it may have missed a request or a
- * receipt, it reads the receipts from the tree.
+ * How a master keeps track of the task requests that it hears
+ * (docs/design/tasks.md#requests-during-a-failover). A master that does not lead subtracts the
+ * leader's receipts from them. Whenever it may have missed a request or a receipt, it reads the
+ * receipts from the tree.
  */
 import { setup } from 'xstate';
 

@@ -1,6 +1,7 @@
 /**
- * A cluster's upgrade (decision 78). The host registry stores the state, and `mesozoo upgrade` sends
- * the events. Each state accepts the request that led to it, so that a repeated command resumes.
+ * A cluster's upgrade (docs/design/hosts.md#upgrades). The host registry stores the state, and
+ * `mesozoo upgrade` sends the events. Each state accepts the request that led to it, so that a
+ * repeated command resumes.
  */
 import { setup } from 'xstate';
 

@@ -1,7 +1,7 @@
 /**
  * An agent's id encodes whether it runs on a host that joined with a certificate, and on which.
  * Subjects and keys are derived from the id alone, so authorizing an agent needs no lookup
- * (decision 50).
+ * (docs/design/access.md#joined-hosts).
  */
 import { type AgentId, getAgentName } from '../core/ids.ts';
 

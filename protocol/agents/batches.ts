@@ -1,6 +1,7 @@
 /**
  * Converts between single messages and the lists in which launches, acknowledgements and status
- * updates travel (decision 66). A receiver handles each item as if it had arrived alone.
+ * updates travel (docs/design/scheduling.md#batched-messages). A receiver handles each item as if
+ * it had arrived alone.
  */
 import { isMap } from '../core/checks.ts';
 import { MesozooError } from '../core/errors.ts';

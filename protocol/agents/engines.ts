@@ -1,4 +1,6 @@
-/** The attributes in which an agent describes its container engine (decision 142). */
+/**
+ * The attributes in which an agent describes its container engine (docs/design/agents.md#engines).
+ */
 
 /** The engine's kind, such as `docker`, `podman` or `rootless-podman`. */
 export const ENGINE_ATTRIBUTE = 'docker.engine';

@@ -1,4 +1,7 @@
-/** A host has one name in the cluster, whatever its machine is called (decision 136). */
+/**
+ * A host has one name in the cluster, whatever its machine is called
+ * (docs/design/hosts.md#host-names).
+ */
 
 export interface HostNames {
   /** The name of the agent's host in `mesozoo host ls`. Without such a host, the `machineName`. */

@@ -167,8 +167,8 @@ const launchDifference = record({
 export type LaunchDifference = Checked<typeof launchDifference>;
 
 /**
- * Tells apart the agents that have one id, because a disk was copied (decision 137). A master names
- * the addressee, and an agent itself.
+ * Tells apart the agents that have one id, because a disk was copied (docs/design/hosts.md#copies).
+ * A master names the addressee, and an agent itself.
  */
 const incarnation = optional(token);
 
@@ -223,7 +223,10 @@ const masterMessages = {
     confirmEnded: optional(list(attemptId)),
     /** Ranks of gangs that have another rank on a silent agent. */
     partitioned: optional(list(attemptId)),
-    /** The next ping may take this long, because the agent is idle (decision 97). */
+    /**
+     * The next ping may take this long, because the agent is idle
+     * (docs/design/masters.md#agents-without-sessions).
+     */
     nextInMs: optional(numberIn(1, 86_400_000)),
   },
   /** The reply to `draining`: the master drains and kills these of its `instances`. */

@@ -1,4 +1,7 @@
-/** What a host must have before a task's command can start there (decision 140). */
+/**
+ * What a host must have before a task's command can start there
+ * (docs/design/scheduling.md#prerequisites-of-a-launch).
+ */
 import {
   type Checked,
   flag,

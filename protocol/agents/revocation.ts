@@ -1,4 +1,4 @@
-/** What masters and agents share about revocable attempts (decision 108). */
+/** What masters and agents share about revocable attempts (docs/design/scheduling.md#lending). */
 
 /** The attribute of an agent that can enforce idle priority: `yes` or `no`. */
 export const REVOCABLE_ATTRIBUTE = 'revocable';

@@ -1,6 +1,7 @@
 /**
- * How a task without a login reaches its own job through its agent (decision 119): it posts the
- * JSON of `mz.task.<name>` to `$MESOZOO_AGENT_URL/task/<name>`, with its token as a bearer token.
+ * How a task without a login reaches its own job through its agent
+ * (docs/design/access.md#a-task-without-a-login): it posts the JSON of `mz.task.<name>` to
+ * `$MESOZOO_AGENT_URL/task/<name>`, with its token as a bearer token.
  */
 
 export const TASK_RELAY_PATH = '/task';

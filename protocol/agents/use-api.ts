@@ -1,4 +1,7 @@
-/** The endpoints on which an agent asks the leader what it may delete (decision 161). */
+/**
+ * The endpoints on which an agent asks the leader what it may delete
+ * (docs/design/tasks.md#retention).
+ */
 
 import { z } from 'zod';
 import { defineEndpoint, replyType } from '../core/endpoint.ts';

@@ -1,5 +1,5 @@
 /**
- * Unix accounts, and which of them an agent can run tasks as (decision 153).
+ * Unix accounts, and which of them an agent can run tasks as (docs/design/access.md#accounts).
  *
  * A name may consist of digits, as a staff number does, and may equal another account's uid. So a
  * name is a string and a uid is a number, and only `parseUid` makes the one from the other.

@@ -1,4 +1,4 @@
-/** Whose images a Docker engine runs (decision 135). */
+/** Whose images a Docker engine runs (docs/design/access.md#images-need-trust). */
 import { type Account, isAccount, isRoot } from './accounts.ts';
 
 export interface ImageOwner {

@@ -1,4 +1,4 @@
-/** The generations of a secret that can be rotated (decision 80). */
+/** The generations of a secret that can be rotated (docs/design/access.md#secret-rotation). */
 
 export interface Keyring {
   /** Presented, and used to seal and sign. */

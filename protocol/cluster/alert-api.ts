@@ -1,4 +1,7 @@
-/** The webhook, the heartbeat URL and mutes (public API): `mz.alert.*`. See decision 160. */
+/**
+ * The webhook, the heartbeat URL and mutes (public API): `mz.alert.*`. See
+ * docs/design/masters.md#alerts.
+ */
 import { z } from 'zod';
 import { auditSettings, defineEndpoint, replyType } from '../core/endpoint.ts';
 import { type Problem, type ProblemCode, problemCodes } from './problems.ts';

@@ -1,4 +1,7 @@
-/** How the refusal of a second host or server with one identity is reported (decision 137). */
+/**
+ * How the refusal of a second host or server with one identity is reported
+ * (docs/design/hosts.md#copies).
+ */
 
 import { type Checked, matching, record, text } from '../core/checks.ts';
 import { MesozooError } from '../core/errors.ts';

@@ -1,6 +1,7 @@
 /**
  * Assesses a cluster's health: the leader's list of problems, and what the caller sees of the
- * coords and the election, which no leader can report when it matters (decisions 76 and 159).
+ * coords and the election, which no leader can report when it matters
+ * (docs/design/masters.md#health).
  */
 
 import { type HostReports, listHostProblems } from './agent-problems.ts';

@@ -1,6 +1,7 @@
 /**
  * A problem is something that a person must act on. The leading master derives one list of them
- * (decision 159), and a problem leaves that list by itself when its cause is gone.
+ * (docs/design/masters.md#problems), and a problem leaves that list by itself when its cause is
+ * gone.
  */
 import { formatImageDenial } from '../auth/image-permission.ts';
 

@@ -1,4 +1,7 @@
-/** The messages with which supervisors detect and report missing NATS routes (decision 112). */
+/**
+ * The messages with which supervisors detect and report missing NATS routes
+ * (docs/design/hosts.md#missing-routes).
+ */
 
 import { z } from 'zod';
 import { decode } from '../core/codec.ts';

@@ -1,7 +1,8 @@
 /**
- * The cluster version, and the features that depend on it (decision 78). It is a minor release such
- * as `1.4`: no older release runs in the cluster any more, so that release's formats may be written.
- * It is the data of the znode `/mesozoo`, and only `mesozoo upgrade finalize` raises it.
+ * The cluster version, and the features that depend on it
+ * (docs/design/hosts.md#the-cluster-version). It is a minor release such as `1.4`: no older release
+ * runs in the cluster any more, so that release's formats may be written. It is the data of the
+ * znode `/mesozoo`, and only `mesozoo upgrade finalize` raises it.
  */
 import { MesozooError } from './errors.ts';
 

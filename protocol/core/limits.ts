@@ -140,7 +140,7 @@ export const limits = {
   httpBodyBytes: 4 * 1024 * 1024,
   /**
    * HTTP connections of one process: two per framework, plus operator streams. A further one evicts
-   * another (decision 41).
+   * another (docs/design/actors.md#http-overload).
    */
   httpConnections: 4096,
   /** The total size of partly received HTTP requests. */

@@ -1,6 +1,6 @@
 /**
- * The NATS permissions of a joined host's agent (decision 50). tests/cluster/hostile-agent.system.test.ts
- * checks that everything else is denied.
+ * The NATS permissions of a joined host's agent (docs/design/access.md#joined-hosts).
+ * tests/cluster/hostile-agent.system.test.ts checks that everything else is denied.
  */
 import { ANY_HOST, createSubjects, hostInboxPrefix } from './subjects.ts';
 

@@ -47,7 +47,7 @@ export const serverSettings: NatsSettings = {
   // A slow consumer is disconnected after `write_deadline` or at `max_pending`, and reconnects when
   // it can. At three quarters of `max_pending` the server throttles the publishers, so a paused
   // coord under full load must be disconnected before that. An idle paused coord is evicted by the
-  // leading coord (docs/decisions/0022).
+  // leading coord (docs/design/consensus.md#evicting-a-stalled-member).
   write_deadline: '1s',
   max_pending: 128 * 1024 ** 2,
   max_control_line: 4096,

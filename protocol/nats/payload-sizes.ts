@@ -1,7 +1,8 @@
 /**
- * The sizes that follow from the `max_payload` that a NATS server announces (decision 114). What
- * mesozoo batches or pages itself fits the minimum, because the receiver's server, or the sender's
- * next one, may have a lower limit. What a user sends in one piece follows the current limit.
+ * The sizes that follow from the `max_payload` that a NATS server announces
+ * (docs/design/actors.md#message-sizes). What mesozoo batches or pages itself fits the minimum,
+ * because the receiver's server, or the sender's next one, may have a lower limit. What a user
+ * sends in one piece follows the current limit.
  */
 
 import { MesozooError } from '../core/errors.ts';

@@ -192,8 +192,9 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
       `${sessionOwner}.${name}`,
     atAnySessionOwner: (name: ZnodeRequestName) => `${cluster}.session.at.*.*.${name}`,
     /**
-     * A master subscribes to ask for this step of extension of its session (decision 65). The
-     * subject is among the masters' inboxes, so no other role can subscribe.
+     * A master subscribes to ask for this step of extension of its session
+     * (docs/design/actors.md#busy-hosts). The subject is among the masters' inboxes, so no other
+     * role can subscribe.
      */
     sessionExtension: (session: SessionId, step: number) =>
       `${inboxPrefixes.master}.extension.${session}.${step}`,
@@ -231,7 +232,7 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
     agentRequest: (name: 'inputs' | 'login' | 'task' | 'use' | '*') =>
       `${cluster}.agent.request.${name}`,
     supervisors: (which: 'any' | 'all' | 'heard' | 'unheard') => `${cluster}.supervisors.${which}`,
-    /** Where a coord or master meets another with its identity (decision 137). */
+    /** Where a coord or master meets another with its identity (docs/design/hosts.md#copies). */
     coordClaim: (member: MemberId) => `${cluster}.quorum.member.${member}-claim`,
     masterClaim: (id: MasterId) => `${cluster}.history.to.${id}-claim`,
     /** Among the masters' inboxes, because coords may publish nowhere else to a master. */

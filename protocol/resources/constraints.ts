@@ -51,8 +51,9 @@ export const LISTED_HOST = '*host';
  * What a task needs of an agent without a written constraint: its directory, a container runtime, or
  * the permission to run its image there.
  * `prerequisite` excludes the agents that lack the one whose key is in `equals`. `separation`
- * excludes a host on which another task runs that was lost with a host (decision 158). `move` excludes
- * every agent while one of the task's volumes moves.
+ * excludes a host on which another task runs that was lost with a host
+ * (docs/design/tasks.md#bounds-of-requeues). `move` excludes every agent while one of the task's
+ * volumes moves.
  */
 export type Requirement =
   | 'move'
@@ -69,7 +70,8 @@ export type Constraint = z.output<typeof constraint> & {
 
 /**
  * Limits an image whose owner lacks the permission `docker` to the agents that run as `account`, the
- * owner's own (decision 135). It looks at no attribute. It exists only in the leader's memory.
+ * owner's own (docs/design/access.md#images-need-trust). It looks at no attribute. It exists only
+ * in the leader's memory.
  */
 export type ImageConstraint = Partial<
   Record<Exclude<keyof Constraint, 'requirement' | 'because'>, never>

@@ -1,11 +1,14 @@
 /**
- * Default cpus and memory for a task that does not specify them. They depend on the agent (decision
- * 38).
+ * Default cpus and memory for a task that does not specify them. They depend on the agent
+ * (docs/design/scheduling.md#default-resources).
  */
 import type { ResourceRequest, Resources } from './resources.ts';
 
 export const DEFAULT_CPUS = 1;
-/** The other half is left to the tasks that borrow the same cpus (decision 108). */
+/**
+ * The other half is left to the tasks that borrow the same cpus
+ * (docs/design/scheduling.md#default-resources).
+ */
 const DEFAULT_MEMORY_PART = 0.5;
 
 /** The amounts that the submitter omitted. */

@@ -1,6 +1,7 @@
 /**
- * GPU models, and the types that select them (decision 122). An agent with several models also counts
- * each as a custom resource, so that the master knows which of them are free.
+ * GPU models, and the types that select them (docs/design/scheduling.md#gpus). An agent with
+ * several models also counts each as a custom resource, so that the master knows which of them are
+ * free.
  */
 import type { ResourceRequest, Resources } from './resources.ts';
 

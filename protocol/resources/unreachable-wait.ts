@@ -1,4 +1,7 @@
-/** The setting of tasks and roles for the wait for an unreachable agent (decision 120). */
+/**
+ * The setting of tasks and roles for the wait for an unreachable agent
+ * (docs/design/tasks.md#unreachable-agents).
+ */
 import { z } from 'zod';
 
 const SECONDS_MAX = 365 * 24 * 3600;

@@ -1,6 +1,6 @@
 /**
- * What `auto` means in a service's settings (decision 92). A version stores what its file says, and
- * only `resolveAuto` turns that into behaviour.
+ * What `auto` means in a service's settings (docs/design/services.md#automatic-values). A version
+ * stores what its file says, and only `resolveAuto` turns that into behaviour.
  *
  * `maxSurge` is how many instances may run beyond the count during an update, and `maxUnavailable`
  * how many may be missing. Without surge, an old instance stops before its successor starts.

@@ -1,7 +1,7 @@
 /**
  * The ingress is the service that runs Caddy in front of the proxies, and so gives HTTPS to the
- * `domains` of other services (decision 165). This file has its settings, what the master and its
- * instances tell each other, and its view.
+ * `domains` of other services (docs/design/services.md#the-ingress). This file has its settings,
+ * what the master and its instances tell each other, and its view.
  */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';

@@ -1,6 +1,6 @@
 /**
- * The public endpoints `mz.secret.<name>`: named secrets (decision 163). No reply contains a value,
- * its length, or anything that is derived from it.
+ * The public endpoints `mz.secret.<name>`: named secrets (docs/design/services.md#named-secrets).
+ * No reply contains a value, its length, or anything that is derived from it.
  */
 import { z } from 'zod';
 import { defineEndpoint, replyType } from '../core/endpoint.ts';

@@ -1,4 +1,7 @@
-/** How an instance of a service is stopped. Masters and agents share these rules (decision 88). */
+/**
+ * How an instance of a service is stopped. Masters and agents share these rules
+ * (docs/design/services.md#stopping).
+ */
 import { collectDependencies } from './dependency-order.ts';
 
 export const SERVICE_GRACE_SECONDS = 30;

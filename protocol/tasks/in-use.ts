@@ -1,4 +1,7 @@
-/** What the leader tells replicas and agents before they delete anything by age (decision 161). */
+/**
+ * What the leader tells replicas and agents before they delete anything by age
+ * (docs/design/tasks.md#retention).
+ */
 
 /** Inclusive ranges of task numbers, ascending and disjoint. Elements have their array's number. */
 export type NumberRanges = readonly (readonly [first: number, last: number])[];

@@ -1,6 +1,6 @@
 /**
- * Public schemas that select tasks: `mz.task.search` (decision 52), `mz.task.list`, and the search
- * and filter of bulk actions.
+ * Public schemas that select tasks: `mz.task.search` (docs/design/actors.md#task-search),
+ * `mz.task.list`, and the search and filter of bulk actions.
  */
 import { z } from 'zod';
 import { limits } from '../core/limits.ts';

@@ -329,7 +329,7 @@ export interface WaitView
 type ListedTask = TaskView & { readonly wait?: WaitView };
 export type ViewField = Exclude<keyof ListedTask, 'request'>;
 
-/** One of the `fields` of `mz.task.list` (decision 129). */
+/** One of the `fields` of `mz.task.list` (docs/design/actors.md#lists-with-fields). */
 export type TaskField = ViewField | `request.${keyof TaskRequest}` | `request.labels.${string}`;
 
 declare const requested: unique symbol;

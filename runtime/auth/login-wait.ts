@@ -1,6 +1,7 @@
 /**
- * Decides what a client does while local authentication gives it no login (decision 132). The
- * Python module has the same rules for a NATS server that a supervisor has started.
+ * Decides what a client does while local authentication gives it no login
+ * (docs/design/access.md#waiting-for-a-supervisor). The Python module has the same rules for a NATS
+ * server that a supervisor has started.
  *
  * A client on the cluster's host gets its login from the supervisor, the process of `mesozoo up`.
  * No answer may mean that the supervisor is starting, upgrading or dead, or that the NATS server is

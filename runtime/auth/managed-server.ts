@@ -1,7 +1,8 @@
 /**
  * Finds the nats-server that a supervisor has started, in /proc. It outlives the login socket when
  * the supervisor replaces itself or is killed. Clients of other releases and the Python module
- * match the same two command lines, so these must not change (decision 132).
+ * match the same two command lines, so these must not change
+ * (docs/design/access.md#waiting-for-a-supervisor).
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { readStat } from '../basics/process-stat.ts';

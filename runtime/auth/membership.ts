@@ -1,6 +1,7 @@
 /**
  * What every account of an agent-only host may know about its cluster. The supervisor writes it
- * beside the CA certificate, and adds it to each login (decision 141).
+ * beside the CA certificate, and adds it to each login
+ * (docs/design/access.md#hosts-that-vouch-for-accounts).
  */
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,7 +1,8 @@
 /**
- * Gives the control plane cpu time before tasks and other programs (decision 65). Its processes
- * lower their nice value if they may, and whatever an agent starts runs that many levels below the
- * agent, but never above an ordinary program.
+ * Gives the control plane cpu time before tasks and other programs
+ * (docs/design/actors.md#busy-hosts). Its processes lower their nice value if they may, and
+ * whatever an agent starts runs that many levels below the agent, but never above an ordinary
+ * program.
  *
  * Linux keeps a nice value for each thread, and one for each session's autogroup. Outside cpu
  * cgroups, only the autogroup's counts against other sessions (sched(7)).

@@ -1,6 +1,6 @@
 # Prints "stopping" while systemd is ending the caller's processes: the host shuts down, or the user
 # manager that they run under exits. Prints "up" if systemd denies that, and nothing if it cannot be
-# asked. host-state.ts and the agent's wrapper.pl run this script (decision 83).
+# asked. host-state.ts and the agent's wrapper.pl run this script (docs/design/agents.md#restarts-and-shutdowns).
 exec 2>/dev/null
 export SYSTEMD_BUS_TIMEOUT=10
 

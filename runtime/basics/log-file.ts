@@ -1,4 +1,7 @@
-/** Log files of bounded size, whose failures never reach the process that logs (decision 77). */
+/**
+ * Log files of bounded size, whose failures never reach the process that logs
+ * (docs/design/hosts.md#logs).
+ */
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { copyFile, rename, rm, stat, truncate } from 'node:fs/promises';
 import { dirname } from 'node:path';

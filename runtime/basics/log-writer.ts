@@ -1,6 +1,7 @@
 /**
- * Writes log lines without blocking the event loop (decision 77). Lines wait in a bounded queue,
- * which drops its oldest, so that the last line of a process is never the one that does not fit.
+ * Writes log lines without blocking the event loop (docs/design/hosts.md#logs). Lines wait in a
+ * bounded queue, which drops its oldest, so that the last line of a process is never the one that
+ * does not fit.
  *
  * One file operation runs at a time, so a stalled disk occupies one thread of libuv's pool. A pipe
  * gets non-blocking writes instead, because Node cannot exit while a thread waits for its reader.

@@ -1,4 +1,7 @@
-/** Measures how much of clients' data a coord can hold: the default of their limit (decision 151). */
+/**
+ * Measures how much of clients' data a coord can hold: the default of their limit
+ * (docs/design/sessions.md#the-limit-on-data).
+ */
 import { statfsSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { listAncestry, readAllowance } from '../agent/cgroups/allowance.ts';

@@ -14,7 +14,10 @@ import { runHostReporter } from './reporter.ts';
 /** A supervisor keeps its pid in an upgrade, so the parent changes only if it has died. */
 const FIRST_PARENT_PID = process.ppid;
 
-/** `transport` must name the cluster (decision 133). `readExpiries` must not reject. */
+/**
+ * `transport` must name the cluster (docs/design/consensus.md#a-second-cluster). `readExpiries`
+ * must not reject.
+ */
 export function startServerReports(
   kind: ProcessKind,
   config: ProcessConfig<ProcessKind>,

@@ -1,6 +1,7 @@
 /**
- * An instance of the ingress (decision 165): `main.ts PROXY_HOST`, as a task in its sandbox. It
- * keeps Caddy running, tells it the routes, has it order certificates, and reports their state.
+ * An instance of the ingress (docs/design/services.md#the-ingress): `main.ts PROXY_HOST`, as a task
+ * in its sandbox. It keeps Caddy running, tells it the routes, has it order certificates, and
+ * reports their state.
  *
  * Caddy is never reloaded, because a reload resets connections
  * (findings/caddy-reload-resets-keep-alive-requests.sh). Its configuration names no domain. It finds

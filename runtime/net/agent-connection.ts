@@ -1,4 +1,7 @@
-/** The connection of a task without a login, whose agent relays its requests (decision 119). */
+/**
+ * The connection of a task without a login, whose agent relays its requests
+ * (docs/design/access.md#a-task-without-a-login).
+ */
 
 import { request as requestHttp } from 'node:http';
 import { buffer } from 'node:stream/consumers';

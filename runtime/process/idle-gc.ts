@@ -1,7 +1,7 @@
 /**
- * Idle GC: returns memory to the operating system when the process becomes idle (decision 53). V8
- * shrinks its heap only once on its own, and glibc never releases the memory that V8's compilers
- * and Node's buffers have freed.
+ * Idle GC: returns memory to the operating system when the process becomes idle
+ * (docs/design/actors.md#idle-memory). V8 shrinks its heap only once on its own, and glibc never
+ * releases the memory that V8's compilers and Node's buffers have freed.
  */
 import { createRequire } from 'node:module';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';

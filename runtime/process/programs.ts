@@ -1,6 +1,6 @@
 /**
  * The programs that run as a separate process or worker thread. Each is started from its bundle
- * (decision 53).
+ * (docs/design/actors.md#idle-memory).
  */
 import { fileURLToPath } from 'node:url';
 

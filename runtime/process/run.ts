@@ -128,7 +128,7 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
 
 /**
  * Exits, now or later, if another process has this one's identity. That happens when a disk is
- * copied: two coords would then vote as one member (decision 137).
+ * copied: two coords would then vote as one member (docs/design/hosts.md#copies).
  */
 async function claimIdentity(
   { claim, isReady }: Pick<PreparedProcess<HostedPorts>, 'claim' | 'isReady'>,

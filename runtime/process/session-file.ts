@@ -1,6 +1,7 @@
 /**
  * The file in which a master leaves the credentials of its session, so that its supervisor can
- * close the session when the process has exited (decision 96). Without a valid file the session
+ * close the session when the process has exited
+ * (docs/design/sessions.md#closing-an-exited-masters-session). Without a valid file the session
  * expires as usual, so the file needs neither a sync nor an atomic replacement.
  */
 import { readFileSync } from 'node:fs';

@@ -22,7 +22,7 @@ export function countBuffersWithHeap(): void {
 
 /**
  * For coords: long-lived data is stored off-heap, and almost every other object dies when its write
- * is answered (decision 23). The same holds for the requests of a proxy.
+ * is answered (docs/design/storage.md#the-write-path). The same holds for the requests of a proxy.
  */
 export function tuneForShortLivedObjects(): void {
   collectBuffersEarly();

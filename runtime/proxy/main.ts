@@ -1,6 +1,7 @@
 /**
- * The service proxy of a host (decision 70). An agent starts it in the directory of control.ts. It
- * exits when the catalog has no service, on request, or when its control socket has been deleted.
+ * The service proxy of a host (docs/design/services.md#the-proxy). An agent starts it in the
+ * directory of control.ts. It exits when the catalog has no service, on request, or when its
+ * control socket has been deleted.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { rename, rm, writeFile } from 'node:fs/promises';

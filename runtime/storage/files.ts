@@ -5,9 +5,10 @@
  * one `fdatasync` (group commit). Creations, renames and removals are made durable by syncing the
  * directory.
  *
- * Writes and syncs run in the thread pool, so that a stalled disk does not stop the process (decision
- * 17). Only reads, and the opening and `truncate` of a process's start, block the event loop. Slow work
- * that is not urgent runs in a separate background queue: writing atomic files, and freeing large files.
+ * Writes and syncs run in the thread pool, so that a stalled disk does not stop the process
+ * (docs/design/storage.md#syncs-on-a-worker-thread). Only reads, and the opening and `truncate` of
+ * a process's start, block the event loop. Slow work that is not urgent runs in a separate
+ * background queue: writing atomic files, and freeing large files.
  */
 import {
   close,

@@ -1,6 +1,6 @@
 /**
- * The temporary file behind an atomic write of a large file (decision 58). Its I/O does not block
- * the event loop.
+ * The temporary file behind an atomic write of a large file
+ * (docs/design/storage.md#snapshots-in-the-background). Its I/O does not block the event loop.
  */
 import { fdatasync } from 'node:fs';
 import { rm } from 'node:fs/promises';

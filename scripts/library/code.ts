@@ -1,6 +1,6 @@
 /**
- * Compiles the library for users' programs (decision 117): readable CommonJS that contains its
- * dependencies, and locates no file at run time.
+ * Compiles the library for users' programs (docs/design/actors.md#javascript): readable CommonJS
+ * that contains its dependencies, and locates no file at run time.
  */
 import { isBuiltin } from 'node:module';
 import { join, relative, resolve } from 'node:path';

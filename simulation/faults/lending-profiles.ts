@@ -1,4 +1,4 @@
-/** The profiles in which tasks borrow idle cpus (decision 108). */
+/** The profiles in which tasks borrow idle cpus (docs/design/scheduling.md#lending). */
 import { goodNetwork, roughNetwork } from './networks.ts';
 import type { Profile } from './profile.ts';
 

@@ -1,6 +1,7 @@
 /**
  * The known survivors are the mutants that a search may miss. Any other is lost only after a fixed
- * number of seeds, so a slow machine needs longer for the same verdict (decision 113).
+ * number of seeds, so a slow machine needs longer for the same verdict
+ * (docs/design/simulation.md#mutants).
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { SearchOptions, SearchResult } from './search.ts';

@@ -1,6 +1,7 @@
 /**
  * The NATS servers of the simulated hosts, numbered from 1, and the routes between them. A message
- * crosses one route at most. The two servers of a real host (decision 48) count as one.
+ * crosses one route at most. The two servers of a real host
+ * (docs/design/hosts.md#host-keys-and-nats-servers) count as one.
  *
  * A route is a TCP connection. When its link drops packets, the route first *stalls*: each server
  * keeps the other's subscriptions as they were, so requests get silence, and the messages arrive

@@ -1,4 +1,7 @@
-/** Places the nodes of a run on hosts, as `mesozoo up` and `mesozoo join` do (decision 48). */
+/**
+ * Places the nodes of a run on hosts, as `mesozoo up` and `mesozoo join` do
+ * (docs/design/hosts.md#host-keys-and-nats-servers).
+ */
 import type { World } from '../world/world.ts';
 
 /** The share of agents and clients that run on a host with a NATS server. */

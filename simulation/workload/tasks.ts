@@ -145,7 +145,8 @@ export class TaskWorkload implements Workload {
     };
     world.server.onDelivered = (to, { subject, payload }) => epochs.delivered(to, subject, payload);
     const numbers = (count: number) => Array.from({ length: count }, (_, index) => index + 1);
-    // A third of the runs ping their few agents like those of a large cluster (decision 97).
+    // A third of the runs ping their few agents like those of a large cluster
+    // (docs/design/masters.md#agents-without-sessions).
     const pings = world.random.fork('cluster size').pick([{}, {}, { idlePingsPerSecond: 1 }]);
     const retention = this.isAlone
       ? world.random

@@ -30,7 +30,7 @@ export default {
             combineWith: 'AND',
             // Guides and reference pages come first. The browser gets this function as text.
             boostDocument: (address) =>
-              /^\/(decisions\/|repository\/(?!ARCHITECTURE|SECURITY))/.test(address) ? 0.1 : 1,
+              /^\/(design\/|repository\/(?!ARCHITECTURE|SECURITY))/.test(address) ? 0.1 : 1,
           },
         },
       },

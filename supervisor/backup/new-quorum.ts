@@ -1,4 +1,7 @@
-/** Starts a quorum from a given state, in a data directory whose cluster is stopped (decision 74). */
+/**
+ * Starts a quorum from a given state, in a data directory whose cluster is stopped
+ * (docs/design/storage.md#starting-a-new-quorum).
+ */
 
 import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';

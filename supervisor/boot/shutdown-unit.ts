@@ -1,7 +1,7 @@
 /**
  * Tasks outlive a supervisor that keeps its tasks, as after `systemctl stop`. Until the next
  * start, a transient unit runs `mesozoo down` if the host shuts down, before systemd would signal
- * all their processes at once (decision 88).
+ * all their processes at once (docs/design/services.md#shutdown-of-a-host).
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Reads, changes and writes `settings.json`, which keeps a host's settings (decision 139). */
+/**
+ * Reads, changes and writes `settings.json`, which keeps a host's settings
+ * (docs/design/hosts.md#settings).
+ */
 
 import { existsSync, rmSync } from 'node:fs';
 import { hostname } from 'node:os';

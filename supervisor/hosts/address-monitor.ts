@@ -1,6 +1,6 @@
 /**
  * Keeps the addresses in `host.json` current, applies their changes to this host's processes, and
- * states its own to the registry (decision 138).
+ * states its own to the registry (docs/design/hosts.md#addresses).
  */
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';

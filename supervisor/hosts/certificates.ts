@@ -1,6 +1,6 @@
 /**
  * Keeps the certificates and CA bundles in `tls/` current. A host with the cluster's secrets issues
- * its own certificate; an agent-only host asks a join server (decision 79).
+ * its own certificate; an agent-only host asks a join server (docs/design/hosts.md#certificates).
  */
 import { createPublicKey } from 'node:crypto';
 import { existsSync } from 'node:fs';

@@ -2,7 +2,7 @@
  * The sections that a multi-host cluster adds to the NATS configuration. A host with a coord or
  * master runs two servers: the inner one is plaintext on loopback, and the outer one serves
  * agent-only hosts and remote users over TLS. All servers form one NATS cluster whose routes accept
- * only the pinned keys of such hosts (decision 48).
+ * only the pinned keys of such hosts (docs/design/hosts.md#host-keys-and-nats-servers).
  */
 
 import { agentPermissions } from '#protocol/nats/agent-permissions.ts';

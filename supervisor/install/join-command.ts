@@ -2,7 +2,7 @@
  * Renders the join command that `mesozoo host invite` prints, and the installer that it downloads. A
  * fresh Debian has no TLS client, so trust rests on a chain of digests: the command contains the
  * installer's digest, and the installer contains those of the archives and of the join token, which
- * pins the cluster's key (decision 49).
+ * pins the cluster's key (docs/design/hosts.md#the-join-command).
  */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';

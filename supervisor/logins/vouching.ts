@@ -1,6 +1,7 @@
 /**
  * Decides for whom an agent-only host may vouch, and derives the logins that it gets. This runs on
- * the hosts with a coord or master, and believes nothing about an account but its name (decision 141).
+ * the hosts with a coord or master, and believes nothing about an account but its name
+ * (docs/design/access.md#hosts-that-vouch-for-accounts).
  */
 import type { Users } from '#actors/client/watches/known-users.ts';
 import { hasGrant } from '#actors/shared/auth/caller.ts';

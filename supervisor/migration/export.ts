@@ -1,4 +1,7 @@
-/** Writes the tree of a stopped cluster as ZooKeeper's data directory (decision 75). */
+/**
+ * Writes the tree of a stopped cluster as ZooKeeper's data directory
+ * (docs/design/storage.md#import-and-export).
+ */
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Imports ZooKeeper's data directory into a new or stopped cluster (decision 75). */
+/**
+ * Imports ZooKeeper's data directory into a new or stopped cluster
+ * (docs/design/storage.md#import-and-export).
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { type StateImage, startNewHistory } from '#actors/coord/znodes/image.ts';
 import { openAcl } from '#actors/coord/znodes/model/acl.ts';

@@ -1,4 +1,7 @@
-/** Refuses a start or a change of members in a NATS account that another cluster uses (decision 133). */
+/**
+ * Refuses a start or a change of members in a NATS account that another cluster uses
+ * (docs/design/consensus.md#a-second-cluster).
+ */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Transport } from '#actors/ports/actor.ts';
 import { decode, encode } from '#protocol/core/codec.ts';

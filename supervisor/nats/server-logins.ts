@@ -1,6 +1,7 @@
 /**
  * The logins of the supervisor and its children. Only this host knows them, and only its loopback
- * NATS server accepts them, so a rotation need not disconnect any server (decision 80).
+ * NATS server accepts them, so a rotation need not disconnect any server
+ * (docs/design/access.md#secret-rotation).
  */
 import { mkdirSync } from 'node:fs';
 import { z } from 'zod';

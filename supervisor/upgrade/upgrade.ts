@@ -1,4 +1,7 @@
-/** The steps of `mesozoo upgrade` (decision 78). Each rejects with MesozooError, and can be repeated. */
+/**
+ * The steps of `mesozoo upgrade` (docs/design/hosts.md#upgrades). Each rejects with MesozooError,
+ * and can be repeated.
+ */
 
 import { hash } from 'node:crypto';
 import { transition } from 'xstate';

@@ -1,8 +1,9 @@
 /**
- * The rule that keeps the agent, which may be root, from acting for a user (decision 154). A file of
- * the agent may open, change or delete files, or connect, only if it is listed here with the reason
- * why no task can direct that. To touch a running task's files, use the account's reader or
- * `TaskDirectory`; to connect to its ports, `TaskConnector`.
+ * The rule that keeps the agent, which may be root, from acting for a user
+ * (docs/design/agents.md#root-does-nothing-for-a-task). A file of the agent may open, change or
+ * delete files, or connect, only if it is listed here with the reason why no task can direct that.
+ * To touch a running task's files, use the account's reader or `TaskDirectory`; to connect to its
+ * ports, `TaskConnector`.
  */
 import { blankComments, isTestOrTool, type Rule, search } from './source.ts';
 

@@ -1,4 +1,4 @@
-/** A consumer of ends, on real processes (decision 116). */
+/** A consumer of ends, on real processes (docs/design/tasks.md#positions-of-ends). */
 import { expect, onTestFinished, test } from 'vitest';
 import { connect, type TaskEvent } from '#cli/client.ts';
 import type { TaskId } from '#protocol/core/ids.ts';

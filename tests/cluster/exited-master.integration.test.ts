@@ -1,6 +1,7 @@
 /**
- * The supervisor closes the session of a master that has exited (decision 96). The session's timeout
- * is longer than the test waits, so nothing else can replace the leader.
+ * The supervisor closes the session of a master that has exited
+ * (docs/design/sessions.md#closing-an-exited-masters-session). The session's timeout is longer than
+ * the test waits, so nothing else can replace the leader.
  */
 import { copyFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Requests that touch 100,000 tasks must not cost a real master its session (decision 86). */
+/**
+ * Requests that touch 100,000 tasks must not cost a real master its session
+ * (docs/design/masters.md#bounded-turns).
+ */
 import { expect, onTestFinished, test } from 'vitest';
 import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';

@@ -1,4 +1,7 @@
-/** The contract of task requests that are published while masters fail (decision 95). */
+/**
+ * The contract of task requests that are published while masters fail
+ * (docs/design/tasks.md#requests-during-a-failover).
+ */
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';

@@ -22,8 +22,8 @@ const FILES = {
   '.ci/run': 'echo {{.ID}} ``` </div>\n',
   'docs/README.md': `# Index
 ## Learn
-[a guide](guide.md#120-a-tasks---gpus_max-1), [decisions](decisions/README.md), [gaps](../SECURITY.md)`,
-  'docs/decisions/README.md': '# Backfill\n\nBackfill, and why.\n',
+[a guide](guide.md#120-a-tasks---gpus_max-1), [design](design/README.md), [gaps](../SECURITY.md)`,
+  'docs/design/README.md': '# Backfill\n\nBackfill, and why.\n',
   'docs/guide.md': `# Guide
 <!-- A comment. -->
 

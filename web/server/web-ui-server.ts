@@ -180,7 +180,8 @@ export class WebUiServer {
   }
 
   /**
-   * Evicts the oldest unauthenticated socket, so that a flood displaces only itself (decision 41).
+   * Evicts the oldest unauthenticated socket, so that a flood displaces only itself
+   * (docs/design/actors.md#http-overload).
    */
   private trackUnauthenticated(socket: WebSocket): void {
     const { unauthenticated } = this;

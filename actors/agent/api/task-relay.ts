@@ -1,6 +1,6 @@
 /**
  * `POST /task/<name>`: authenticates one of this agent's attempts, and relays its request to the
- * leader, which decides what it may do (decision 119).
+ * leader, which decides what it may do (docs/design/access.md#a-task-without-a-login).
  */
 
 import {

@@ -514,7 +514,8 @@ export class AttemptManager implements AttemptLookup {
       `attempt ${attemptId} has ended as ${before}, and cannot become ${status.state}`,
     );
     // The tasks of a series are so short that a disk write and a message for each update would cost
-    // more than they do. Their updates may therefore be held back and sent together (decision 66).
+    // more than they do. Their updates may therefore be held back and sent together
+    // (docs/design/scheduling.md#what-a-series-preserves).
     const isPrefetched = attempt.task?.info.series !== undefined;
     const isStart = !isFinal(status.state);
     const canDefer =

@@ -1,6 +1,7 @@
 /**
  * Stops a running attempt at its deadline, and sends its warning signal beforehand. The deadline is
- * its time limit, or the end of the time that an eviction leaves it (decision 118).
+ * its time limit, or the end of the time that an eviction leaves it
+ * (docs/design/tasks.md#time-to-save).
  */
 
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';

@@ -1,6 +1,7 @@
 /**
  * Follows a launch until its command starts. If the launch fails or is slow, the task's
- * prerequisites are probed, and an obstacle turns the launch into a rejection (decision 140).
+ * prerequisites are probed, and an obstacle turns the launch into a rejection
+ * (docs/design/scheduling.md#prerequisites-of-a-launch).
  */
 
 import type { Obstacle } from '#protocol/agents/prerequisites.ts';

@@ -1,8 +1,8 @@
 /**
  * A series is a run of short tasks that the master sends in advance, so that the next one starts
- * without a round trip (decision 66). This class runs its attempts one after another. The master
- * holds one allocation for a series until all its attempts have ended, so only one of them has
- * resources at a time.
+ * without a round trip (docs/design/scheduling.md#series-of-short-tasks). This class runs its
+ * attempts one after another. The master holds one allocation for a series until all its attempts
+ * have ended, so only one of them has resources at a time.
  */
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';

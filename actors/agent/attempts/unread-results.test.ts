@@ -1,4 +1,7 @@
-/** What an agent does with a batch attempt that the master has given up (decision 156). */
+/**
+ * What an agent does with a batch attempt that the master has given up
+ * (docs/design/tasks.md#late-successes).
+ */
 import { expect, it } from 'vitest';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import type { AgentOptions } from '../model/options.ts';

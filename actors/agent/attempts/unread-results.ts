@@ -1,5 +1,6 @@
 /**
- * The batch attempts that the master has given up, but that may have succeeded (decision 156).
+ * The batch attempts that the master has given up, but that may have succeeded
+ * (docs/design/tasks.md#late-successes).
  *
  * The master abandons every attempt of our report that it has given up. But the report can lack a
  * success: a restarted agent may still be storing the artifacts, the wrapper may be syncing the

@@ -1,6 +1,6 @@
 /**
  * The agent's consoles by container id: those of attempts, and those of nested containers. A nested
- * container is an exec command with a name (decision 44).
+ * container is an exec command with a name (docs/design/masters.md#nested-containers).
  */
 
 import type { TerminalSize } from '#protocol/agents/attachment.ts';

@@ -1,4 +1,7 @@
-/** Makes a service's container run as its image declares, where a batch task's would not (decision 128). */
+/**
+ * Makes a service's container run as its image declares, where a batch task's would not
+ * (docs/design/services.md#an-image-runs-as-it-declares).
+ */
 import { keepsContainer } from '#protocol/services/spec/kept-container.ts';
 import { isWithin } from '#protocol/services/spec/mounts.ts';
 import type { LaunchSpec } from '../../ports/processes.ts';

@@ -1,8 +1,9 @@
 /**
- * Ends the attempts of an agent that shuts down, each with its own grace period (decision 88). A
- * task that has asked for a warning gets it first, as in a drain. The master retires the instances
- * of services, as in an update. Whatever no master takes care of, this class takes through the same
- * steps with what the host knows: wait for dependents, leave the proxy, drain, and signal.
+ * Ends the attempts of an agent that shuts down, each with its own grace period
+ * (docs/design/services.md#shutdown-of-a-host). A task that has asked for a warning gets it first,
+ * as in a drain. The master retires the instances of services, as in an update. Whatever no master
+ * takes care of, this class takes through the same steps with what the host knows: wait for
+ * dependents, leave the proxy, drain, and signal.
  */
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { formatConnectionWait, type StopSettings } from '#protocol/services/catalog.ts';

@@ -1,7 +1,8 @@
 /**
- * How an agent detects the leading master and reports its state, without a quorum session (decision
- * 97). A new leader announces itself, and an unregistered agent polls for it. The leader maintains
- * the agent's znode, and relays the permitted events of a joined host (actors/master/relay/).
+ * How an agent detects the leading master and reports its state, without a quorum session
+ * (docs/design/masters.md#agents-without-sessions). A new leader announces itself, and an
+ * unregistered agent polls for it. The leader maintains the agent's znode, and relays the permitted
+ * events of a joined host (actors/master/relay/).
  */
 
 import { readLeaderAnnouncement } from '#protocol/agents/messages.ts';

@@ -1,4 +1,7 @@
-/** Ends an agent that the master has refused, because another one has its id (decision 137). */
+/**
+ * Ends an agent that the master has refused, because another one has its id
+ * (docs/design/hosts.md#copies).
+ */
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { createDuplicateError, formatLocation } from '#protocol/cluster/duplicates.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';

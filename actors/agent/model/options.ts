@@ -72,7 +72,7 @@ export interface AgentOptions {
   readonly uptimeRecord?: UptimeRecord;
   /**
    * Names the boot, the network namespace and the path of the data directory. So it tells an agent
-   * on a copied disk from its original, and lasts through a restart (decision 137).
+   * on a copied disk from its original, and lasts through a restart (docs/design/hosts.md#copies).
    */
   readonly incarnation?: string | undefined;
   /** Called at shutdown. Defaults to `keep`. */

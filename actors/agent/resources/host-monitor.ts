@@ -1,6 +1,6 @@
 /**
  * Reads the host's GPUs, disk and health check, periodically and on request, and derives the agent's
- * fault from the last reading (decision 121).
+ * fault from the last reading (docs/design/scheduling.md#health-readings).
  */
 import type { AgentFault } from '#protocol/cluster/cluster-api.ts';
 import { limits } from '#protocol/core/limits.ts';

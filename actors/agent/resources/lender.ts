@@ -1,6 +1,6 @@
 /**
  * Estimates the cpus that the agent can lend, and watches over the attempts that borrow them
- * (decision 108).
+ * (docs/design/scheduling.md#estimates-and-evictions).
  *
  * An *owner* is an ordinary attempt, which may use less than its allocated cpus. A *revocable*
  * attempt runs on those unused cpus at idle priority, so the kernel serves the owners first. It is

@@ -1,6 +1,6 @@
 /**
- * Decides when output and artifacts are deleted (decision 161). The agent deletes only upon a
- * leader's reply that says what is in use. Without one, all is kept.
+ * Decides when output and artifacts are deleted (docs/design/tasks.md#retention). The agent deletes
+ * only upon a leader's reply that says what is in use. Without one, all is kept.
  */
 
 import { pack } from '#protocol/core/codec.ts';

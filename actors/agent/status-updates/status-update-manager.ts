@@ -6,7 +6,7 @@
  * linger briefly while more are likely: the exit of a task that has just started, or the start of
  * one that is launching. Only the sending is delayed, not the checkpoint: an attempt whose start is
  * not durable would run again after a host crash. The exception is an attempt in a series, which
- * recovery reports as lost in that case (decision 66).
+ * recovery reports as lost in that case (docs/design/scheduling.md#what-a-series-preserves).
  */
 
 import type { StatusUpdate } from '#protocol/agents/messages.ts';

@@ -1,6 +1,7 @@
 /**
- * Copies volumes from other agents to this one (decision 166). Nothing is checkpointed: the master
- * repeats its order, and after a restart we begin again with the volumes that are not complete.
+ * Copies volumes from other agents to this one (docs/design/services.md#moving-volumes). Nothing is
+ * checkpointed: the master repeats its order, and after a restart we begin again with the volumes
+ * that are not complete.
  */
 
 import type { AgentMessages, MasterMessages } from '#protocol/agents/messages.ts';

@@ -1,5 +1,6 @@
 /**
- * Asks the quorum to expire the session later while this process observes pauses (decision 65).
+ * Asks the quorum to expire the session later while this process observes pauses
+ * (docs/design/actors.md#busy-hosts).
  *
  * A paused process cannot answer, so it states its request beforehand, as one NATS subscription for
  * each step of the extension. The leader probes these subjects when the session is about to expire

@@ -1,6 +1,7 @@
 /**
  * How the bundled framework runs attempts through the master's kernel. Calls in both directions are
- * synchronous, so a task and its launches change together and share one record (decision 9).
+ * synchronous, so a task and its launches change together and share one record
+ * (docs/design/masters.md#one-record-for-a-task-and-its-launches).
  *
  * The bundled framework runs the tasks that users submit, and the kernel is the master's core,
  * which allocates resources and talks to agents. An attempt is one run of a task, and a launch is

@@ -168,8 +168,9 @@ export interface KeptAllocation {
 }
 
 /**
- * The resources that instances keep between their tasks (decision 90). A place's id begins with
- * `<service>[`. When an instance's task ends, its place keeps the resources until `declare` omits it.
+ * The resources that instances keep between their tasks (docs/design/services.md#places). A place's
+ * id begins with `<service>[`. When an instance's task ends, its place keeps the resources until
+ * `declare` omits it.
  */
 export interface ServicePlaces {
   /** Replaces all places of the service. One without a demand keeps what it has, and gets no more. */

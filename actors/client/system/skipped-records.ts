@@ -2,7 +2,7 @@
  * The system znodes that a new leader could not recover: malformed, or contradicting themselves or
  * another record. No master writes such data, so it comes from a bug, a damaged backup, or a holder
  * of the system secret. The leader runs without these records, leaves them in the tree for repair,
- * and reports them in its log and in `mesozoo status` (decision 86).
+ * and reports them in its log and in `mesozoo status` (docs/design/masters.md#skipped-records).
  */
 import { createMasterWarning, type Problem } from '#protocol/cluster/problems.ts';
 import type { AttemptId, TaskId } from '#protocol/core/ids.ts';

@@ -212,8 +212,8 @@ export class CoordLog {
   }
 
   /**
-   * Returns the zeros to write (decision 20). Never beyond the sealing size: only the last segment
-   * may end with zeros, which recovery truncates.
+   * Returns the zeros to write (docs/design/storage.md#preallocated-segments). Never beyond the
+   * sealing size: only the last segment may end with zeros, which recovery truncates.
    */
   private preallocate(
     segment: { readonly bytes: number; preallocatedTo: number },

@@ -1,8 +1,8 @@
 /**
- * Leadership transfer away from a slow leader (decision 19). Followers compare its latency with
- * each other's and complain to it. When a majority has complained, the leader resigns, as it would
- * on shutdown, and stays out of elections for a while. This only triggers an election earlier;
- * safety rests on Paxos alone.
+ * Leadership transfer away from a slow leader (docs/design/consensus.md#leadership-transfer).
+ * Followers compare its latency with each other's and complain to it. When a majority has
+ * complained, the leader resigns, as it would on shutdown, and stays out of elections for a while.
+ * This only triggers an election earlier; safety rests on Paxos alone.
  */
 import type { Ballot, MemberId } from '#protocol/core/ids.ts';
 import type { Clock, Logger, Random } from '../../ports/actor.ts';

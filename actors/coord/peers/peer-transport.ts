@@ -50,10 +50,10 @@ export class PeerTransport {
 
   /**
    * Evicts a stalled member from the NATS queue group, where it would keep receiving a share of the
-   * requests (decision 22). nats-server tolerates unanswered pings for minutes, but quickly
-   * disconnects a slow consumer whose socket buffers are full (`write_deadline` in
-   * infra/nats.conf), so this fills them with padding. It uses the bulk connection in order not to
-   * delay heartbeats.
+   * requests (docs/design/consensus.md#evicting-a-stalled-member). nats-server tolerates unanswered
+   * pings for minutes, but quickly disconnects a slow consumer whose socket buffers are full
+   * (`write_deadline` in infra/nats.conf), so this fills them with padding. It uses the bulk
+   * connection in order not to delay heartbeats.
    */
   evictStalledMember(to: MemberId, from: MemberId): void {
     const bytes = new Uint8Array(

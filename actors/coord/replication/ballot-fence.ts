@@ -1,7 +1,7 @@
 /**
  * Makes sure that no proposal of an earlier leader takes effect after this leader's first entry
- * (decision 21). Paxos alone lets a third leader recover what only the first had stored, such as
- * the expiry of a session that the second has confirmed since.
+ * (docs/design/sessions.md#the-ballot-fence). Paxos alone lets a third leader recover what only the
+ * first had stored, such as the expiry of a session that the second has confirmed since.
  *
  * Every entry carries the ballot that first proposed it, and the state machine skips those below
  * the greatest that it has applied. So the fence is one empty entry.

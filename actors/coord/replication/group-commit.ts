@@ -1,5 +1,6 @@
 /**
- * Group commit: decides when the leader proposes the waiting operations as one slot (decision 56).
+ * Group commit: decides when the leader proposes the waiting operations as one slot
+ * (docs/design/storage.md#group-commit).
  *
  * Each slot costs every member a sync and several messages, however little it holds. With few
  * writers, operations are proposed at once. Many concurrent writers, each writing again as soon as

@@ -45,7 +45,10 @@ const KEPT_BYTES_MAX = 64 * 1024 * 1024;
  * this factor.
  */
 const BUSY_FACTOR = 4;
-/** While clients write, the snapshot pauses this many times as long as it worked (decision 58). */
+/**
+ * While clients write, the snapshot pauses this many times as long as it worked
+ * (docs/design/storage.md#snapshots-in-the-background).
+ */
 const PAUSE_TO_WORK_RATIO = 3;
 /** Longer chunks are attributed to a stalled disk or host, not to work. */
 const WORK_MS_MAX = 50;

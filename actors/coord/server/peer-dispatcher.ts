@@ -110,8 +110,9 @@ export class PeerDispatcher {
   }
 
   /**
-   * Every member names its cluster (decision 133). A coord that does not is of release 1.2 or older,
-   * and may belong to a second cluster in this NATS account, whose votes would destroy this quorum.
+   * Every member names its cluster (docs/design/consensus.md#a-second-cluster). A coord that does
+   * not is of release 1.2 or older, and may belong to a second cluster in this NATS account, whose
+   * votes would destroy this quorum.
    */
   private ignoreUnnamedPeer(): void {
     if (!this.hasIgnoredUnnamedPeer) this.ports.log.warn('ignoring a coord of an earlier release');

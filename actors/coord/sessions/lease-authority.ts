@@ -1,6 +1,7 @@
 /**
- * Confirms and expires sessions under one ballot (decision 21). The leader creates it when it is
- * elected, and discards it with the ballot, together with the confirmations that are pending.
+ * Confirms and expires sessions under one ballot (docs/design/sessions.md#the-ballot-fence). The
+ * leader creates it when it is elected, and discards it with the ballot, together with the
+ * confirmations that are pending.
  *
  * Once the fence is applied, only this ballot's expiries can end a session while the ballot leads.
  * So a session that is in the tree, and whose expiry was not proposed here, lives for its timeout.

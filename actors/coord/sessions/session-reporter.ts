@@ -1,6 +1,6 @@
 /**
  * Reports session activity to the leader, and tracks which activity a majority has confirmed
- * (decision 21).
+ * (docs/design/sessions.md#leases).
  *
  * The leader replies to a report once a majority has confirmed, after the report arrived, that it
  * still leads. From then on neither it nor a later leader expires a reported session earlier than

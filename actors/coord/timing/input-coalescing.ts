@@ -1,6 +1,7 @@
 /**
- * Decides how long a coord leaves its sockets unread after a turn (decision 56). Most clients send
- * each write separately, and a turn for each one costs several times as much as the write itself.
+ * Decides how long a coord leaves its sockets unread after a turn
+ * (docs/design/storage.md#input-coalescing). Most clients send each write separately, and a turn
+ * for each one costs several times as much as the write itself.
  */
 import { defaultLimits } from '../config/limits.ts';
 

@@ -1,6 +1,7 @@
 /**
- * Quiescence: an idle quorum sends heartbeats rarely (decision 53). Runs the statechart in
- * machines/quorum/quiescence.ts, which owns the state, and schedules the ticker accordingly.
+ * Quiescence: an idle quorum sends heartbeats rarely (docs/design/actors.md#quiescence). Runs the
+ * statechart in machines/quorum/quiescence.ts, which owns the state, and schedules the ticker
+ * accordingly.
  *
  * A quiescent leader starts a round of heartbeats when sessions were reported, or else after the
  * interval that it announced. A member that gets a request, or misses a reply, wakes all members.

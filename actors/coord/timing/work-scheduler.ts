@@ -1,6 +1,7 @@
 /**
  * Limits the work that a coord does for clients in one turn, so that heartbeats and votes are never
- * late (decision 85). Work beyond the limit continues in later turns, oldest first.
+ * late (docs/design/storage.md#work-in-slices). Work beyond the limit continues in later turns,
+ * oldest first.
  *
  * The scheduler is also the tree's lock. While a long read is unfinished no operation is applied,
  * and while a long write is unfinished no read is served.

@@ -20,9 +20,10 @@ const ZXIDS_PER_MS = 1024;
 const ZXID_JUMP = 2 ** 40;
 
 /**
- * Prepares a state that may lack the latest writes for a new quorum (decision 74). Ends all
- * sessions, because their clients may have seen those writes, and raises the zxid above any that
- * was issued. That bound comes from the clock, so it also holds if one backup is restored twice.
+ * Prepares a state that may lack the latest writes for a new quorum
+ * (docs/design/storage.md#starting-a-new-quorum). Ends all sessions, because their clients may have
+ * seen those writes, and raises the zxid above any that was issued. That bound comes from the
+ * clock, so it also holds if one backup is restored twice.
  */
 export function startNewHistory(image: StateImage, wallMs: number): StateImage {
   const byClock = Math.floor(wallMs) * ZXIDS_PER_MS;

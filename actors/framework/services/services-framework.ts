@@ -1,6 +1,7 @@
 /**
- * Services and their configuration (decision 69). Like schedules, they live in the leading master,
- * store their state in the tree, and run their instances as ordinary tasks.
+ * Services and their configuration (docs/design/services.md#reconciliation). Like schedules, they
+ * live in the leading master, store their state in the tree, and run their instances as ordinary
+ * tasks.
  *
  * A change's path: api/service-handlers.ts → rollout/deployments.ts → rollout/reconciler.ts, which
  * asks rollout/planner.ts for the next step, and publishes the ready instances (discovery/).

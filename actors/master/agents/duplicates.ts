@@ -1,6 +1,6 @@
 /**
- * Decides which incarnation of an agent may register (decision 137), and turns the refusals of
- * agents, servers and hosts into warnings of the leading master.
+ * Decides which incarnation of an agent may register (docs/design/hosts.md#copies), and turns the
+ * refusals of agents, servers and hosts into warnings of the leading master.
  *
  * An *incarnation* is an agent's data directory during one boot of one machine. A second one
  * appears after a reboot, or when a disk was copied. A copy would run every task twice, so we

@@ -1,6 +1,7 @@
 /**
- * Decides whether a launch may have caused the loss of its host (decision 158). It has not if the
- * loss was announced, and probably has not if another host has failed at the same time.
+ * Decides whether a launch may have caused the loss of its host
+ * (docs/design/tasks.md#bounds-of-requeues). It has not if the loss was announced, and probably has
+ * not if another host has failed at the same time.
  */
 import type { AgentId } from '#protocol/core/ids.ts';
 import { agentLossReasons } from '#protocol/tasks/task-states.ts';

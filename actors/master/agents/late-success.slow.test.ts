@@ -1,4 +1,7 @@
-/** An attempt that was given up with its agent still counts for its task (decision 156). */
+/**
+ * An attempt that was given up with its agent still counts for its task
+ * (docs/design/tasks.md#late-successes).
+ */
 import { expect, test } from 'vitest';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';

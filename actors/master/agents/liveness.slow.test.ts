@@ -1,4 +1,6 @@
-/** The pings and znodes of any number of agents (decision 97). */
+/**
+ * The pings and znodes of any number of agents (docs/design/masters.md#agents-without-sessions).
+ */
 import { describe, expect, test } from 'vitest';
 import { decode } from '#protocol/core/codec.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';

@@ -1,4 +1,7 @@
-/** Decides how long each launch waits for its disconnected agent (decision 120). */
+/**
+ * Decides how long each launch waits for its disconnected agent
+ * (docs/design/tasks.md#unreachable-agents).
+ */
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
 import type { CallReplies } from '#protocol/frameworks/framework-api.ts';

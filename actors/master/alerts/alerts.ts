@@ -1,6 +1,6 @@
 /**
  * Brings the list of problems to a person: posts its changes to the webhook, calls the heartbeat
- * URL, and keeps the operators' mutes (decision 160). One instance per leadership.
+ * URL, and keeps the operators' mutes (docs/design/masters.md#alerts). One instance per leadership.
  */
 import {
   type Mute,

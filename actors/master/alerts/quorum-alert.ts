@@ -1,6 +1,7 @@
 /**
  * Posts the loss of the quorum to the webhook. No leader can store that problem, and the leader may
- * be lost too, so every master keeps a copy of the URL, and posts what it sees itself (decision 160).
+ * be lost too, so every master keeps a copy of the URL, and posts what it sees itself
+ * (docs/design/masters.md#a-lost-quorum).
  */
 import { muteRecord } from '#protocol/cluster/alert-api.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';

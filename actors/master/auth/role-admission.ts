@@ -1,4 +1,7 @@
-/** Keeps users from avoiding the limits of roles by naming a new role (decision 123). */
+/**
+ * Keeps users from avoiding the limits of roles by naming a new role
+ * (docs/design/scheduling.md#limits-of-roles).
+ */
 import { MesozooError } from '#protocol/core/errors.ts';
 import { DEFAULT_ROLE, normalizeRole } from '#protocol/resources/role-names.ts';
 import type { Caller } from '../../shared/auth/caller.ts';

@@ -1,4 +1,6 @@
-/** Applies `mayRunImage` to the current grants and agents (decision 135). */
+/**
+ * Applies `mayRunImage` to the current grants and agents (docs/design/access.md#images-need-trust).
+ */
 
 import {
   formatImageDenial,

@@ -1,4 +1,4 @@
-/** Authorization of frameworks (docs/decisions/0046). */
+/** Authorization of frameworks (docs/design/access.md#ownership-and-redaction). */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Reservation } from '#protocol/resources/mesos-resources.ts';
 import {

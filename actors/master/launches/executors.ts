@@ -1,7 +1,7 @@
 /**
  * Manages the executors of frameworks. Each executor is a launch of its own, so it is allocated,
  * persisted, drained and torn down like a task. A default executor is never sent to the agent,
- * which runs the group's tasks itself (docs/decisions/0039).
+ * which runs the group's tasks itself (docs/design/masters.md#executors).
  *
  * The agent kills a failed task group on its own, even without a leader. This file covers what the
  * agent cannot know, such as a task whose launch message never arrived.

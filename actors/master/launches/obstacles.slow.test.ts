@@ -1,4 +1,7 @@
-/** A launch that the host cannot prepare returns to the queue (decision 140). */
+/**
+ * A launch that the host cannot prepare returns to the queue
+ * (docs/design/scheduling.md#prerequisites-of-a-launch).
+ */
 import { expect, test } from 'vitest';
 import type { Obstacle } from '#protocol/agents/prerequisites.ts';
 import type { AgentView } from '#protocol/cluster/cluster-api.ts';

@@ -2,7 +2,8 @@
  * A *prerequisite* is something that a task needs of a host before it can start, such as its
  * account or working directory. An *obstacle* is the reason why a host lacks one. This file keeps
  * what each agent has last answered, in a probe or by rejecting a launch. Tasks avoid an agent that
- * lacks one of theirs until a probe succeeds there (decision 140).
+ * lacks one of theirs until a probe succeeds there
+ * (docs/design/scheduling.md#prerequisites-of-a-launch).
  *
  * No answer ends a task: a typing error is refused at the submission (../relay/directories.ts), and
  * whatever is missing afterwards may return.

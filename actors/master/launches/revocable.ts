@@ -1,7 +1,8 @@
 /**
- * Runs the revocable launches (decision 108). Such a launch starts on a *loan* of cpus that other
- * tasks hold but do not use, and is *promoted* when it gets an allocation on the same agent. We
- * evict one for its role's limits. Its agent evicts it when an ordinary launch needs its memory.
+ * Runs the revocable launches (docs/design/scheduling.md#lending). Such a launch starts on a *loan*
+ * of cpus that other tasks hold but do not use, and is *promoted* when it gets an allocation on the
+ * same agent. We evict one for its role's limits. Its agent evicts it when an ordinary launch needs
+ * its memory.
  */
 import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
 import { createTimeLimit } from '../../core/time-slicer.ts';

@@ -1,7 +1,8 @@
 /**
- * A series is a set of launches that run one after another in one allocation (decision 66). One
- * active launch holds the allocation, and passes it on when it ends. That need not be the one that
- * the agent is running: it only matters that the allocation outlasts them all.
+ * A series is a set of launches that run one after another in one allocation
+ * (docs/design/scheduling.md#series-of-short-tasks). One active launch holds the allocation, and
+ * passes it on when it ends. That need not be the one that the agent is running: it only matters
+ * that the allocation outlasts them all.
  */
 import { limits } from '#protocol/core/limits.ts';
 import { getPlannedLimitMs, type Launch } from '../model/launch.ts';

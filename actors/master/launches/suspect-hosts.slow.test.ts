@@ -1,4 +1,7 @@
-/** A bad host is found by comparison, and no command is repeated for that (decision 157). */
+/**
+ * A bad host is found by comparison, and no command is repeated for that
+ * (docs/design/scheduling.md#comparing-hosts).
+ */
 import { describe, expect, test } from 'vitest';
 import type { StatusUpdate } from '#protocol/agents/messages.ts';
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';

@@ -1,5 +1,6 @@
 /**
- * Finds a bad host by comparing it with the others, whatever is wrong with it (decision 157).
+ * Finds a bad host by comparing it with the others, whatever is wrong with it
+ * (docs/design/scheduling.md#comparing-hosts).
  *
  * A host is *suspect* for one owner once several of their tasks have failed there in a row. Their
  * other tasks then avoid it for a while. That is a guess, and costs only time. When others of

@@ -1,6 +1,6 @@
 /**
- * Decides when a leader that keeps pausing resigns (decision 65). Such a master can renew its
- * session between its pauses, and still serve next to nothing.
+ * Decides when a leader that keeps pausing resigns (docs/design/actors.md#busy-hosts). Such a
+ * master can renew its session between its pauses, and still serve next to nothing.
  */
 
 /** A timer that is later than this was delayed by a pause, and not by an ordinary turn. */

@@ -1,7 +1,8 @@
 /**
  * Loads the launches of earlier leaders into the ledger and the launch store with which a
  * leadership starts. A warm standby preloads the launches that are stable across two scans
- * (decision 54). When it is elected, it unloads those that are gone and loads the rest.
+ * (docs/design/masters.md#warm-standby). When it is elected, it unloads those that are gone and
+ * loads the rest.
  */
 
 import type { AgentId, AttemptId, FrameworkId } from '#protocol/core/ids.ts';

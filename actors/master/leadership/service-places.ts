@@ -1,7 +1,8 @@
 /**
- * Turns the places that services declare into requests to the allocator (decision 90). A *place* is
- * the resources that one instance keeps between its tasks, so that batch work cannot take them. Its
- * *predecessor* is the running task that the next one will replace.
+ * Turns the places that services declare into requests to the allocator
+ * (docs/design/services.md#places). A *place* is the resources that one instance keeps between its
+ * tasks, so that batch work cannot take them. Its *predecessor* is the running task that the next
+ * one will replace.
  */
 import type { AgentId, AttemptId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
 import { reservationKey } from '#protocol/resources/mesos-resources.ts';

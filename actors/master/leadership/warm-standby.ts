@@ -1,7 +1,8 @@
 /**
  * Warm standby: a master that is not the leader periodically reads tasks and launches and preloads
- * the launches, so that after a failover it reads only what has changed (decision 54). This is only
- * an optimization; correctness does not depend on its progress.
+ * the launches, so that after a failover it reads only what has changed
+ * (docs/design/masters.md#warm-standby). This is only an optimization; correctness does not depend
+ * on its progress.
  */
 
 import type { FrameworkId } from '#protocol/core/ids.ts';

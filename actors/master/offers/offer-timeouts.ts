@@ -5,7 +5,7 @@
  * the full timeout, so their offers stay valid, and even longer while there is no other demand. But
  * until a framework has answered an offer, any offer of it that blocks others becomes *optimistic*:
  * it stays valid, while its resources are released for others to take first (optimistic-offers.ts,
- * docs/decisions/0042).
+ * docs/design/masters.md#optimistic-offers).
  */
 
 import type { Clock } from '../../ports/actor.ts';

@@ -1,8 +1,8 @@
 /**
  * Acts on behalf of the agents of *joined* hosts, which were added with `mesozoo join` and are
- * trusted only with their own tasks (decision 50): announces the leader to them, maintains their
- * znodes, and republishes the output that was requested from them. It does the first two for all
- * other agents too (decision 97).
+ * trusted only with their own tasks (docs/design/access.md#joined-hosts): announces the leader to
+ * them, maintains their znodes, and republishes the output that was requested from them. It does
+ * the first two for all other agents too (docs/design/masters.md#agents-without-sessions).
  */
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import type { AgentMessages } from '#protocol/agents/messages.ts';

@@ -1,6 +1,7 @@
 /**
- * The one list of hosts (decision 136). It follows the supervisors' host registry, stores what each
- * host's agents last stated, and runs each host's chart (machines/scheduling/host.ts).
+ * The one list of hosts (docs/design/hosts.md#the-list-of-hosts). It follows the supervisors' host
+ * registry, stores what each host's agents last stated, and runs each host's chart
+ * (machines/scheduling/host.ts).
  */
 
 import { type HostEvent, hostMachine } from '#machines/scheduling/host.ts';

@@ -1,7 +1,8 @@
 /**
  * Listens on `mz.task.submit` and its per-user forms, whether this master leads or not, and retains
- * each request until a leader has committed a receipt for it (decision 95). A new leader serves
- * what remains. machines/scheduling/retention.ts owns the state.
+ * each request until a leader has committed a receipt for it
+ * (docs/design/tasks.md#requests-during-a-failover). A new leader serves what remains.
+ * machines/scheduling/retention.ts owns the state.
  *
  * A *receipt* has the digest of a handled request. Receipts are numbered, stored in the tree and
  * announced to the standbys, and a master's *position* is the number of the next one that it

@@ -1,7 +1,8 @@
 /**
- * Takes the steps of the moves of volumes (decision 166). It acts only on stored state, and repeats
- * each message until the answer arrives, so a new leader or a restarted agent just continues. The
- * services stop and start their own instances when they see a move's state.
+ * Takes the steps of the moves of volumes (docs/design/services.md#moving-volumes). It acts only on
+ * stored state, and repeats each message until the answer arrives, so a new leader or a restarted
+ * agent just continues. The services stop and start their own instances when they see a move's
+ * state.
  */
 
 import { getAgentName } from '#protocol/agents/agent-ids.ts';

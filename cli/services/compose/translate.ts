@@ -1,6 +1,7 @@
 /**
- * Translates the output of `docker compose config` into a service file (decision 126). A key is
- * honoured by a row of `rules`, listed in `ignoredKeys`, or else refused.
+ * Translates the output of `docker compose config` into a service file
+ * (docs/design/services.md#compose-files). A key is honoured by a row of `rules`, listed in
+ * `ignoredKeys`, or else refused.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';

@@ -1,6 +1,7 @@
 /**
  * The exec commands through which srun reaches a node. They outlive agents and any silence of srun,
- * so a small shell waits beside srun, and has them killed if srun is (decision 37).
+ * so a small shell waits beside srun, and has them killed if srun is
+ * (docs/design/agents.md#exec-commands-and-checks).
  */
 import { spawn } from 'node:child_process';
 import type { Writable } from 'node:stream';

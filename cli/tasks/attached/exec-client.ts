@@ -1,5 +1,6 @@
 /**
- * Carries the streams of one exec command, over as many sessions as it takes (decision 37).
+ * Carries the streams of one exec command, over as many sessions as it takes
+ * (docs/design/agents.md#exec-commands-and-checks).
  *
  * A session is one attachment to the task's agent. It is lost when the agent restarts, for example.
  * A resumable command keeps running then, and a new session continues its streams.

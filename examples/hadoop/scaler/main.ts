@@ -1,6 +1,6 @@
 /**
- * The service yarn-scaler of hadoop.yaml (decision 103). Each round reads YARN's demand and the
- * NodeManagers' tasks, and carries out what decide.ts returns.
+ * The service yarn-scaler of hadoop.yaml (docs/design/tasks.md#hadoop). Each round reads YARN's
+ * demand and the NodeManagers' tasks, and carries out what decide.ts returns.
  */
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,4 +1,6 @@
-/** The log that all adapters share. Decision 104 describes its znodes. */
+/**
+ * The log that all adapters share. docs/design/storage.md#the-kubernetes-log describes its znodes.
+ */
 import { randomUUID } from 'node:crypto';
 import { createEtcdError, FatalError } from './errors.ts';
 import { PAGE_SIZE, type Quorum } from './quorum.ts';

@@ -1,6 +1,6 @@
 /**
- * The syntax `${{ … }}` of service files (decision 93). `$${{` stands for the text `${{`. The command
- * line fills in variables, and the agent everything else.
+ * The syntax `${{ … }}` of service files (docs/design/services.md#references). `$${{` stands for
+ * the text `${{`. The command line fills in variables, and the agent everything else.
  */
 
 export const OPENING = '${{';

@@ -1,4 +1,4 @@
-/** As whom a service's image runs (decision 128). */
+/** As whom a service's image runs (docs/design/services.md#an-image-runs-as-it-declares). */
 import { z } from 'zod';
 
 export const runAs = z

@@ -1,4 +1,7 @@
-/** The volumes that a service gets because its image declares them (decision 128). */
+/**
+ * The volumes that a service gets because its image declares them
+ * (docs/design/services.md#an-image-runs-as-it-declares).
+ */
 
 import { AUTO, type OrAuto } from '../../core/auto.ts';
 import { limits } from '../../core/limits.ts';

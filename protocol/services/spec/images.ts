@@ -1,4 +1,7 @@
-/** An image as an agent has found it. A version of a service stores this (decision 125). */
+/**
+ * An image as an agent has found it. A version of a service stores this
+ * (docs/design/services.md#one-image-for-a-version).
+ */
 import {
   anyNumber,
   anyText,

@@ -1,4 +1,7 @@
-/** The names of services and applications. The service `db` of `shop` is `shop-db` (decision 124). */
+/**
+ * The names of services and applications. The service `db` of `shop` is `shop-db`
+ * (docs/design/services.md#application-names).
+ */
 import { z } from 'zod';
 
 /** A DNS label. */

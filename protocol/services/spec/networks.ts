@@ -1,4 +1,7 @@
-/** The private networks of an application, and the ports that Docker publishes from them (decision 127). */
+/**
+ * The private networks of an application, and the ports that Docker publishes from them
+ * (docs/design/services.md#private-networks).
+ */
 import { z } from 'zod';
 import { portNumber, portProtocol } from '../../tasks/spec/container-info.ts';
 import type { ContainerRequest } from '../../tasks/spec/container-request.ts';

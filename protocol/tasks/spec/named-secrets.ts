@@ -1,4 +1,7 @@
-/** How a task or service refers to the secrets that `mesozoo secret set` stores (decision 163). */
+/**
+ * How a task or service refers to the secrets that `mesozoo secret set` stores
+ * (docs/design/services.md#named-secrets).
+ */
 
 import { z } from 'zod';
 import { limits } from '../../core/limits.ts';

@@ -1,6 +1,6 @@
 /**
  * Public schemas for task files: the output and artifact fields of a request, and the agent's file
- * API (decision 30).
+ * API (docs/design/agents.md#stored-bytes).
  */
 
 import { z } from 'zod';
@@ -210,7 +210,10 @@ export interface ArtifactFile {
 export interface VolumeContent {
   /** Its disk usage. */
   readonly bytes: number;
-  /** An image has chosen its owners, and only the agent can reach it (decision 128). */
+  /**
+   * An image has chosen its owners, and only the agent can reach it
+   * (docs/design/services.md#an-image-runs-as-it-declares).
+   */
   readonly isClosed: boolean;
   /** It is closed, or has files of several owners, or files that their owner cannot read. */
   readonly needsRoot: boolean;

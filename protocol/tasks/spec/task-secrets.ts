@@ -1,6 +1,6 @@
 /**
- * Constants for task secrets (decision 50). The CLI loads this file at startup, so it must not
- * import schemas.
+ * Constants for task secrets (docs/design/access.md#secrets-of-tasks). The CLI loads this file at
+ * startup, so it must not import schemas.
  */
 
 /**

@@ -2,7 +2,7 @@
  * Manages the cgroups of one agent. Task cgroups share a parent that is named after the agent's
  * data directory, so agents on one host never collide. The parent is created with the first task, and
  * removed once the agent and its tasks have ended.
- * See docs/decisions/0034-wrapper-managed-cgroups.md.
+ * See docs/design/agents.md#cgroups.
  */
 
 import { createHash } from 'node:crypto';

@@ -1,7 +1,7 @@
 /**
  * cgroup v2 has no files for devices. Instead, the kernel asks the BPF programs of a process's
  * cgroup at each open(2) and mknod(2) of a device. This file assembles such a program, and
- * cgroups.pl attaches it. See docs/decisions/0084-device-programs.md.
+ * cgroups.pl attaches it. See docs/design/agents.md#devices.
  */
 import { spawnSync } from 'node:child_process';
 import { endianness } from 'node:os';

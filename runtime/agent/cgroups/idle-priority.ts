@@ -1,6 +1,7 @@
 /**
- * Gives revocable commands idle priority with `cpu.idle` (decision 108). A cgroup with that flag
- * yields only to its siblings, so it must be as high in the hierarchy as possible.
+ * Gives revocable commands idle priority with `cpu.idle` (docs/design/scheduling.md#idle-priority).
+ * A cgroup with that flag yields only to its siblings, so it must be as high in the hierarchy as
+ * possible.
  *
  * With cgroup v1, each such command has a parent of its own in the cpu hierarchy, beside the parent of
  * all tasks. With v2 that would escape the memory limit of all tasks, so its own cgroup has the flag.

@@ -1,6 +1,6 @@
 /**
  * Finds the systemd unit of this process, and moves processes into transient scopes. Only for hosts
- * with systemd and cgroup v2. See docs/decisions/0082-slice-and-task-scope.md.
+ * with systemd and cgroup v2. See docs/design/agents.md#under-systemd.
  */
 import { execFile, spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

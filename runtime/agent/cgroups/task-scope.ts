@@ -1,7 +1,7 @@
 /**
  * Chooses where an agent under systemd creates cgroups. That is normally a delegated scope beside
  * the agent's unit, which also holds the launcher and the wrappers, and so lasts for as long as the
- * agent or a task runs. See docs/decisions/0082-slice-and-task-scope.md.
+ * agent or a task runs. See docs/design/agents.md#under-systemd.
  */
 import { realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';

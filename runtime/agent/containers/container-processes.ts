@@ -2,7 +2,7 @@
  * Extends the Processes port to Docker containers and bubblewrap sandboxes. Each is represented by
  * an ordinary process, so output, input, terminals and at-most-once launch work the same for all.
  * For a container, that process is its *relay* (docker/relay.pl), which starts it, copies its
- * streams and exits with it. See docs/decisions/0035-relay-process-per-container.md.
+ * streams and exits with it. See docs/design/agents.md#containers.
  */
 
 import { once } from 'node:events';

@@ -1,6 +1,7 @@
 /**
  * A volume whose owner and mode an image chooses is *closed*: it lies in `volumes/.closed`, which only
- * the agent's account can enter, and `volumes/<id>` is a link to it (decision 128).
+ * the agent's account can enter, and `volumes/<id>` is a link to it
+ * (docs/design/services.md#an-image-runs-as-it-declares).
  */
 import {
   chmodSync,

@@ -1,4 +1,6 @@
-/** Chooses the processes that get a warning or a user's signal (decision 118). */
+/**
+ * Chooses the processes that get a warning or a user's signal (docs/design/tasks.md#time-to-save).
+ */
 import type { Recipients } from '#actors/ports/processes.ts';
 import { isInStep, type TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { isApptainer } from './apptainer.ts';

@@ -1,6 +1,7 @@
 /**
- * Finds the steps of a Slurm job among its processes (decision 118). The agent of each node signals
- * their tasks itself, and leaves out srun, which would pass the signal on a second time.
+ * Finds the steps of a Slurm job among its processes (docs/design/tasks.md#time-to-save). The agent
+ * of each node signals their tasks itself, and leaves out srun, which would pass the signal on a
+ * second time.
  */
 import { SRUN_VARIABLE } from '#protocol/tasks/spec/mpi.ts';
 import { compareByAge, type ProcessStat, readEnvironment, readProc } from './proc.ts';

@@ -1,8 +1,8 @@
 /**
- * Delivers a stop signal from the top down (decision 88). The topmost processes that handle it get
- * it once, and stop their workers themselves. When they have exited, the same rule applies to
- * whatever is left, such as a `tee` or a background `sleep`. The tasks of Slurm's steps get it at
- * once, and their children never (decision 118).
+ * Delivers a stop signal from the top down (docs/design/services.md#the-stop-signal). The topmost
+ * processes that handle it get it once, and stop their workers themselves. When they have exited,
+ * the same rule applies to whatever is left, such as a `tee` or a background `sleep`. The tasks of
+ * Slurm's steps get it at once, and their children never (docs/design/tasks.md#time-to-save).
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';

@@ -1,6 +1,7 @@
 /**
  * The only place where the agent connects to a port or socket that a user has chosen: for health
- * checks and for attached clients, such as `mesozoo forward` (decision 154).
+ * checks and for attached clients, such as `mesozoo forward`
+ * (docs/design/agents.md#root-does-nothing-for-a-task).
  *
  * The port need not be the task's. A server or a firewall can ask the kernel which account has made
  * a connection, and would admit every user if the answer were root. So a small process with the

@@ -1,6 +1,6 @@
 # Limits the disk usage of services' stdout and stderr by hole punching: old output is deallocated, so the task keeps writing
-# and every byte keeps its offset (docs/decisions/0036). There is one rotator per agent; it outlives the agent while
-# tasks are still writing.
+# and every byte keeps its offset (docs/design/agents.md#output-and-disk-space). There is one rotator per agent; it
+# outlives the agent while tasks are still writing.
 #
 # Environment: SANDBOXES, the directory of all sandboxes; FALLOCATE, the number of that system call; O_NOFOLLOW, the
 # value of that flag; CLAIM, the path of a link that holds the pid of the newest rotator.

@@ -1,8 +1,8 @@
 /**
- * Where the files of a sandbox are (decision 66). Its work directory belongs to the command: it is
- * the working directory, and holds stdout and stderr. Each launch is a *run*, whose records the
- * command cannot access (runs.ts). A second run exists only if the first was interrupted before it
- * started anything. Paths are below the directory of all sandboxes:
+ * Where the files of a sandbox are (docs/design/agents.md#sandboxes). Its work directory belongs to
+ * the command: it is the working directory, and holds stdout and stderr. Each launch is a *run*,
+ * whose records the command cannot access (runs.ts). A second run exists only if the first was
+ * interrupted before it started anything. Paths are below the directory of all sandboxes:
  *
  * |             | compact              | full                 |
  * | ----------- | -------------------- | -------------------- |

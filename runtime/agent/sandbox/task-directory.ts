@@ -1,6 +1,7 @@
 /**
  * The only place where the agent itself opens something in the directory of a task that has started
- * (decision 154). Everything else there is read by the account's own process (../file-readers/).
+ * (docs/design/agents.md#root-does-nothing-for-a-task). Everything else there is read by the
+ * account's own process (../file-readers/).
  *
  * The agent may be root, and the task can put any name there at any moment: a link, a device, or
  * another account's private file that it has moved from a shared directory. So we first get a

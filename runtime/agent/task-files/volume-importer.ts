@@ -182,7 +182,8 @@ class Import {
 
   /** Other accounts can reach a volume that is not closed. */
   private async prepareOpenVolume(run: RunScript, draft: string, accountIds: readonly string[]) {
-    // A joined host is trusted only with its own tasks (decision 50), and could forge any owner.
+    // A joined host is trusted only with its own tasks (docs/design/access.md#joined-hosts), and
+    // could forge any owner.
     const isUntrusted = parseJoinedHost(this.order.source) !== undefined;
     if (isUntrusted && (await run(FIND_PRIVILEGED, draft)) !== '')
       throw new MesozooError(

@@ -124,7 +124,8 @@ export class VolumeExporter {
     const { needsRoot, account, isOfAgent } = (await current.content)!;
     const run = createRunner(this.deps, { needsRoot, mayWrite: false });
     // The target gives all files of such a volume to one account. So that account reads them, or it
-    // could slip in another's file after our check (decision 154).
+    // could slip in another's file after our check
+    // (docs/design/agents.md#root-does-nothing-for-a-task).
     const user = isRoot() && !needsRoot && !isOfAgent ? await findAccount(account) : undefined;
     const tar = user ? wrapWithUser(CREATE_ARCHIVE, user) : CREATE_ARCHIVE;
     const pipe = join(await createWorkDirectory(this.deps, id, current.transferId), 'pipe');

@@ -1,5 +1,6 @@
-# Part of wrapper.pl: syncs the file systems of a command that has succeeded (decision 156). The agent and the quorum
-# sync the record of the success. Without this, a power cut would leave a completed task whose files are empty.
+# Part of wrapper.pl: syncs the file systems of a command that has succeeded (docs/design/agents.md#syncing-a-success).
+# The agent and the quorum sync the record of the success. Without this, a power cut would leave a completed task whose
+# files are empty.
 use strict;
 our %NUMBER;
 
@@ -34,7 +35,8 @@ sub sync_file_systems {
   return 0;
 }
 
-# The user has chosen the paths, so root must not open them (decision 154). An NFS server may not let it either.
+# The user has chosen the paths, so root must not open them (docs/design/agents.md#root-does-nothing-for-a-task). An NFS
+# server may not let it either.
 sub sync_as_owner {
   my ($request) = @_;
   $0 = 'mesozoo-sync';

@@ -1,6 +1,6 @@
 # The wrapper: a small supervisor process between the agent and a command. It runs outside the agent's session, so it
 # survives the agent, and records the command's exit status on disk. Then it accepts the next command.
-# Why it is written in Perl without modules: docs/decisions/0033-reusable-perl-wrappers.md.
+# Why it is written in Perl without modules: docs/design/agents.md#why-perl.
 #
 #   perl wrapper.pl launcher|wrapper BOOT PATH=DIRECTORIES NAME=NUMBER...
 #
@@ -115,8 +115,8 @@ sub run {
   my $may_reuse = $is_busy && $now - $started_at < $BRIEF_TICKS && $pid && !$has_leftovers && !@exceeded;
   my $is_clean = $may_reuse && can_reuse_cgroups() || kill_remaining();
   # We ask systemd whether the host is shutting down, because a command that the shutdown has ended is lost, not failed
-  # (decision 83). The question takes longer than a brief command does. So we skip it if a brief command has succeeded,
-  # and we have not been sent a signal ourselves.
+  # (docs/design/agents.md#restarts-and-shutdowns). The question takes longer than a brief command does. So we skip it
+  # if a brief command has succeeded, and we have not been sent a signal ourselves.
   syscall $NUMBER{sigpending}, my $pending = $EMPTY_SET, 8;
   my $is_calm = !$status && $pending eq $EMPTY_SET && $now - $started_at < $BRIEF_TICKS;
   my @host_state = $is_calm ? () : read_host_state();

@@ -1,6 +1,6 @@
 /**
  * Combines a NATS address with its login. Commands, the library, the supervisor and the servers all
- * read both here (decision 115).
+ * read both here (docs/design/access.md#an-external-nats-server).
  */
 import { resolve } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';

@@ -1,6 +1,6 @@
 /**
  * Limits on the connections, memory and event loop time that HTTP clients may use together. At a
- * limit, the heaviest users are evicted (decision 41).
+ * limit, the heaviest users are evicted (docs/design/actors.md#http-overload).
  */
 
 export interface Destroyable {

@@ -1,6 +1,6 @@
 /**
  * The certificate of a process's HTTP ports: read from files, or issued in memory by the cluster's
- * CA. Either kind is replaced while the process runs (decision 79).
+ * CA. Either kind is replaced while the process runs (docs/design/hosts.md#certificates).
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';

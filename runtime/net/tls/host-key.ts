@@ -1,7 +1,7 @@
 /**
  * Encodings of a host's Ed25519 key. The private key is generated on the host and never leaves it.
- * The same key identifies the host in its certificate and, encoded as an nkey, to NATS (decision
- * 48).
+ * The same key identifies the host in its certificate and, encoded as an nkey, to NATS
+ * (docs/design/hosts.md#host-keys-and-nats-servers).
  */
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign } from 'node:crypto';
 import { readFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** The lifetime and renewal of the cluster's certificates (decision 79). */
+/** The lifetime and renewal of the cluster's certificates (docs/design/hosts.md#certificates). */
 import { generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { MesozooError } from '#protocol/core/errors.ts';

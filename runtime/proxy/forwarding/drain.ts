@@ -1,7 +1,7 @@
 /**
- * Ends the connections to an instance that has left the catalog (decision 89). Busy ones postpone
- * its signal and are never closed, idle ones leave before the signal, and lasting ones are closed
- * shortly after it.
+ * Ends the connections to an instance that has left the catalog (docs/design/services.md#draining).
+ * Busy ones postpone its signal and are never closed, idle ones leave before the signal, and
+ * lasting ones are closed shortly after it.
  */
 import type { UnlistedEndpoint } from '#protocol/services/catalog.ts';
 import type { Activity } from '../observers/observer.ts';

@@ -1,6 +1,6 @@
 /**
  * An observer parses one connection, and tells a drain whether the protocol says that nothing is in
- * progress (decision 89). It changes no byte, and accepts any input.
+ * progress (docs/design/services.md#draining). It changes no byte, and accepts any input.
  */
 
 /**

@@ -1,6 +1,7 @@
 /**
- * Checks that an agent whose ping is late looks for the leader on its other NATS servers (decision
- * 112). Any silence tests this, whereas agent-routes.ts needs a long cut of the right route.
+ * Checks that an agent whose ping is late looks for the leader on its other NATS servers
+ * (docs/design/hosts.md#missing-routes). Any silence tests this, whereas agent-routes.ts needs a
+ * long cut of the right route.
  */
 import type { AgentMessage, MasterMessage } from '#protocol/agents/messages.ts';
 import type { AgentNode } from '../../nodes/agent.ts';

@@ -1,6 +1,7 @@
 /**
- * Checks the leader's side of a lease (decision 21). A confirmation is a lease even if no client
- * hears of it, and it needs a fence even if no earlier leader has left an expiry behind.
+ * Checks the leader's side of a lease (docs/design/sessions.md#leases). A confirmation is a lease
+ * even if no client hears of it, and it needs a fence even if no earlier leader has left an expiry
+ * behind.
  */
 
 import { decodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';

@@ -1,5 +1,6 @@
 /**
- * Checks the promises of backfill (decision 63) against the processes that really run:
+ * Checks the promises of backfill (docs/design/scheduling.md#reservations) against the processes
+ * that really run:
  *
  * - the task with the oldest reservation starts no later than it was ever planned;
  * - a task waits while it fits only if `explain` names a reservation that it would delay, or a
@@ -66,8 +67,9 @@ export class BackfillChecker {
   }
 
   /**
-   * A promotion takes the place of a later, equal request that has a reservation (decision 108).
-   * `later` are the tasks of the same name that were submitted after the promoted one.
+   * A promotion takes the place of a later, equal request that has a reservation
+   * (docs/design/scheduling.md#promotion). `later` are the tasks of the same name that were
+   * submitted after the promoted one.
    */
   onPromoted(promoted: TaskShape, later: readonly TaskShape[]): void {
     for (const { taskId, limitMs, needs } of later)
@@ -105,7 +107,8 @@ export class BackfillChecker {
     const isExplained = (agent: AgentState) => {
       const lack =
         reply.agents?.find(({ hostname }) => hostname === agent.hostname)?.lacks[0] ?? '';
-      // Tasks that reach their time limits in a row make their host suspect (decision 157).
+      // Tasks that reach their time limits in a row make their host suspect
+      // (docs/design/scheduling.md#comparing-hosts).
       if (lack.endsWith('have failed there in a row')) return true;
       return lack.startsWith('held for') && wouldDelay(state, task, agent);
     };

@@ -1,5 +1,6 @@
 /**
- * Checks the promises of lending (decision 108) against the tasks' records and their processes:
+ * Checks the promises of lending (docs/design/scheduling.md#lending) against the tasks' records and
+ * their processes:
  *
  * - a task with a guarantee, or a service's instance, starts as soon as it would without lending;
  * - a revoked attempt uses no retry;

@@ -1,6 +1,6 @@
 /**
- * Checks that instances keep their places beside a full batch queue (decision 90), against the
- * processes that really run. Only cpus are scarce.
+ * Checks that instances keep their places beside a full batch queue
+ * (docs/design/services.md#places), against the processes that really run. Only cpus are scarce.
  */
 import type { Instance } from '#actors/framework/services/model/records.ts';
 import type { Violations } from '../../core/violations.ts';

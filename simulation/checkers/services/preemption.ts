@@ -1,4 +1,7 @@
-/** Checks that preemption takes instances only as a last resort, and one at a time (decision 90). */
+/**
+ * Checks that preemption takes instances only as a last resort, and one at a time
+ * (docs/design/services.md#preemption).
+ */
 import type { Instance } from '#actors/framework/services/model/records.ts';
 import type { Violations } from '../../core/violations.ts';
 import { getTaskId, type ServiceOracle } from '../../oracles/service-oracle.ts';

@@ -44,8 +44,9 @@ export function* validateStart(facts: TaskFacts, task: StoredTask): Generator<st
 
 /**
  * Returns each set of stored changes that may determine this field for a starting task. An array's
- * change is stored first and then reaches the elements in slices (decision 86), so it binds an
- * element once it is acknowledged, or is in the element's own record.
+ * change is stored first and then reaches the elements in slices
+ * (docs/design/masters.md#bounded-turns), so it binds an element once it is acknowledged, or is in
+ * the element's own record.
  */
 function listPossibleChanges(
   { records }: TaskFacts,

@@ -1,6 +1,6 @@
 /**
- * Checks that a success is final (decision 156). A message that reaches a master may still be
- * dropped, so a success counts as received once a master has acknowledged it.
+ * Checks that a success is final (docs/design/tasks.md#late-successes). A message that reaches a
+ * master may still be dropped, so a success counts as received once a master has acknowledged it.
  */
 import { splitAgentMessage, splitMasterMessage } from '#protocol/agents/batches.ts';
 import type { AgentMessage, MasterMessage } from '#protocol/agents/messages.ts';

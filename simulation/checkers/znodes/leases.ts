@@ -1,6 +1,7 @@
 /**
- * Checks the promise behind every lock (decision 21): no client trusts a session that any coord has
- * expired, and no session exists again after its end. All times are virtual times of the world.
+ * Checks the promise behind every lock (docs/design/sessions.md#leases): no client trusts a session
+ * that any coord has expired, and no session exists again after its end. All times are virtual
+ * times of the world.
  */
 import { leaseRemainingMs } from '#actors/client/session/lease.ts';
 import { SessionClient } from '#actors/client/session/session-client.ts';

@@ -1,4 +1,7 @@
-/** A join server's checks before the registry gets a host's new address (decision 138). */
+/**
+ * A join server's checks before the registry gets a host's new address
+ * (docs/design/hosts.md#addresses).
+ */
 import { isIPv6, SocketAddress } from 'node:net';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';

@@ -17,7 +17,7 @@ import { type Order, releaseSchema, reportSchema } from '../model/upgrade-record
 /** A long poll returns after this time even if nothing has changed. */
 export const LONG_POLL_MS = 60_000;
 
-/** Tells a host from a copy of its disk (decision 137). */
+/** Tells a host from a copy of its disk (docs/design/hosts.md#copies). */
 const claimant = z.object({ incarnation: z.string().max(64), hostname: z.string().max(253) });
 export type Claimant = z.output<typeof claimant>;
 

@@ -1,6 +1,7 @@
 /**
- * Refuses a starting host whose original is running (decision 137). Each running host has a long
- * poll at each join server. The arbiter ends that poll, and sees whether the host polls again.
+ * Refuses a starting host whose original is running (docs/design/hosts.md#copies). Each running
+ * host has a long poll at each join server. The arbiter ends that poll, and sees whether the host
+ * polls again.
  *
  * The starting host may be a copy of the original's disk. The two differ in their incarnation,
  * which names the boot, the network namespace and the path of the data directory.

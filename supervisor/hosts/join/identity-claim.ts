@@ -2,8 +2,8 @@
  * A machine that was cloned from a host's disk has that host's id and keys, and looks just like the
  * host after a reboot. Only an answer from the original tells the two apart. So before a host
  * starts or writes anything, it asks the join servers, which run on the hosts with a coord or
- * master, whether it is running elsewhere (decision 137). One of them may be its own original. A
- * server that is silent does not keep the host from starting.
+ * master, whether it is running elsewhere (docs/design/hosts.md#copies). One of them may be its own
+ * original. A server that is silent does not keep the host from starting.
  */
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';

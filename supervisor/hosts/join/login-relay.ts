@@ -1,6 +1,6 @@
 /**
  * Local authentication on an agent-only host. The supervisor finds the caller's account, and a join
- * server decides whether it gets a login (decision 141).
+ * server decides whether it gets a login (docs/design/access.md#hosts-that-vouch-for-accounts).
  */
 
 import { chmodSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
  * Follows this host's status at all join servers. They check each other, because one that was
- * removed from the cluster may conceal that (decision 80).
+ * removed from the cluster may conceal that (docs/design/access.md#secret-rotation).
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';

@@ -1,7 +1,8 @@
 /**
- * The part of the host registry through which a command directs the supervisors (decision 78). The
- * command writes an order, and each host that it names writes a report. Two releases share these
- * records during an upgrade, so a change must be compatible in both directions.
+ * The part of the host registry through which a command directs the supervisors
+ * (docs/design/hosts.md#upgrades). The command writes an order, and each host that it names writes
+ * a report. Two releases share these records during an upgrade, so a change must be compatible in
+ * both directions.
  */
 import { z } from 'zod';
 

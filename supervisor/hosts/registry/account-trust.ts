@@ -1,4 +1,6 @@
-/** Which hosts may vouch for their accounts (decision 141). */
+/**
+ * Which hosts may vouch for their accounts (docs/design/access.md#hosts-that-vouch-for-accounts).
+ */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AccountTrust } from '../../logins/vouching.ts';
 import { type HostRegistry, requireHostNamed, updateHost } from '../model/registry.ts';

@@ -1,6 +1,6 @@
 /**
  * Takes a host with a coord or master through the phases of a rotation, hands the secrets to other
- * hosts, and records the progress of all (decision 80).
+ * hosts, and records the progress of all (docs/design/access.md#secret-rotation).
  *
  * A rotation has three phases: all hosts accept the new secret (installing), use it (switching),
  * and refuse the old one (retiring). A step is one phase of one rotation. An agent-only host that

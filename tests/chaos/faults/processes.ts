@@ -48,7 +48,10 @@ async function pause(
   return { victims: [victim], durationMs: lastsMs, heal: () => cluster.service(victim).unpause() };
 }
 
-/** Lasts until the master's session has expired, which a busy host postpones (decision 65). */
+/**
+ * Lasts until the master's session has expired, which a busy host postpones
+ * (docs/design/actors.md#busy-hosts).
+ */
 async function pauseMaster(cluster: ContainerCluster): Promise<InjectedFault> {
   return {
     ...(await pause(cluster, await cluster.leadingMaster())),

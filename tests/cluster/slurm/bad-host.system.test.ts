@@ -1,4 +1,7 @@
-/** Real jobs on three nodes, of which the first fails them (decision 157). */
+/**
+ * Real jobs on three nodes, of which the first fails them
+ * (docs/design/scheduling.md#comparing-hosts).
+ */
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { createSlurmShell } from './shell.ts';

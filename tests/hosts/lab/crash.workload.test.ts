@@ -1,4 +1,7 @@
-/** A job that crashes its host is held, and its neighbour completes (decision 158). */
+/**
+ * A job that crashes its host is held, and its neighbour completes
+ * (docs/design/tasks.md#bounds-of-requeues).
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,4 +1,4 @@
-/** A host has one name (decision 136). */
+/** A host has one name (docs/design/hosts.md#host-names). */
 import { expect, onTestFinished, test } from 'vitest';
 import { Lab } from './lab.ts';
 

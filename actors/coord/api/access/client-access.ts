@@ -1,7 +1,7 @@
 /**
- * Decides what a coord admits from its clients, on both of its APIs (decision 151). All of it happens
- * before an operation enters the log: coords of the previous release apply the same log, so `apply`
- * must not change.
+ * Decides what a coord admits from its clients, on both of its APIs
+ * (docs/design/sessions.md#admitting-clients). All of it happens before an operation enters the
+ * log: coords of the previous release apply the same log, so `apply` must not change.
  */
 
 import { digestId } from '#actors/client/system-acl.ts';

@@ -1,7 +1,7 @@
 /**
  * The settings that must hold on all coords alike: the limit on clients' data, and whether ZooKeeper
- * clients need a login (decision 151). Each coord publishes its own as a system znode, and applies
- * the strictest of all members.
+ * clients need a login (docs/design/sessions.md#the-limit-on-data). Each coord publishes its own as
+ * a system znode, and applies the strictest of all members.
  */
 import { z } from 'zod';
 import { systemAcl } from '#actors/client/system-acl.ts';

@@ -1,5 +1,6 @@
 /**
- * The limit on the size of all znodes that are not the cluster's own (decision 151).
+ * The limit on the size of all znodes that are not the cluster's own
+ * (docs/design/sessions.md#the-limit-on-data).
  *
  * The coord that receives a write checks it against its own tree and its own writes in flight. It
  * does not see the writes in flight at other coords, so the tree can exceed the limit by those.

@@ -1,5 +1,6 @@
 /**
- * Divides the session table among its holders (decision 151).
+ * Divides the session table among its holders
+ * (docs/design/sessions.md#shares-of-the-session-table).
  *
  * The table is replicated and has no field for a holder. So the coord that opens a session writes a
  * tag of the holder into the first bytes of the session's password. Every coord can then count by

@@ -76,8 +76,9 @@ export function flushAccepted(context: Context): void {
 }
 
 /**
- * Every member counts votes itself (decision 12). With three members, the leader's vote and a
- * follower's own are a majority, so followers send their votes only to the leader.
+ * Every member counts votes itself (docs/design/consensus.md#every-member-learns). With three
+ * members, the leader's vote and a follower's own are a majority, so followers send their votes
+ * only to the leader.
  */
 function chooseVoteRecipients({ state, me }: Context, ballot: Ballot): MemberId | 'all' {
   const { members, observers = [] } = state.configuration;

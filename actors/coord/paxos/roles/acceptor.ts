@@ -4,7 +4,8 @@
  * A member without a vote (an observer, or a disk that is not yet admitted) stores proposals like
  * an acceptor, but does not acknowledge them, so it learns decisions as early as the voters. To its
  * peers it looks like an acceptor whose messages are all lost. Each entry that it holds was really
- * proposed under its ballot, so it may report the entry once it votes (decision 16).
+ * proposed under its ballot, so it may report the entry once it votes
+ * (docs/design/consensus.md#observers).
  */
 
 import { assert } from '#protocol/core/errors.ts';

@@ -2,11 +2,12 @@
  * Reconfiguration and admission of disks. A slot is governed by the last configuration decided
  * below it. Nothing is proposed beyond an undecided configuration, so all slots in flight are
  * governed by the current one. The new membership may be arbitrary: a leader without promises from
- * a majority of the new members steps down (decision 15).
+ * a majority of the new members steps down (docs/design/consensus.md#reconfiguration).
  *
  * A member whose disk is not in the configuration asks the leader for one that lists it, and votes
  * once the log up to that entry is decided and durable here. A member that becomes an observer or
- * is removed gives up its vote, and regains it in the same way (decision 16).
+ * is removed gives up its vote, and regains it in the same way
+ * (docs/design/consensus.md#observers).
  */
 import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';

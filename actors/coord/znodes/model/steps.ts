@@ -1,4 +1,7 @@
-/** Work that grows with the data is written as steps, between which a coord can pause (decision 85). */
+/**
+ * Work that grows with the data is written as steps, between which a coord can pause
+ * (docs/design/storage.md#work-in-slices).
+ */
 
 /** Each step yields its estimated cost in microseconds, which is at most a few thousand. */
 export type Steps<Result = void> = Generator<number, Result, void>;

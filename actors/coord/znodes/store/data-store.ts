@@ -1,7 +1,7 @@
 /**
  * Stores the data and paths of all znodes, outside V8's heap. The garbage collector
- * would otherwise traverse a million strings or buffers repeatedly, and stall the member (decision
- * 13).
+ * would otherwise traverse a million strings or buffers repeatedly, and stall the member
+ * (docs/design/storage.md#the-off-heap-tree).
  *
  * Blocks are multiples of 16 bytes, and come from slabs.
  * Large data get a buffer of their own. A reference is valid only together with the length it was

@@ -1,6 +1,6 @@
 /**
- * Column store for znode metadata: typed arrays outside V8's heap, indexed by node number (decision
- * 13).
+ * Column store for znode metadata: typed arrays outside V8's heap, indexed by node number
+ * (docs/design/storage.md#the-off-heap-tree).
  *
  * One object per znode would give the garbage collector a million objects to trace, on all members
  * at once. Node numbers are reused; 0 means no node.

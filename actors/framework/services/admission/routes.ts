@@ -1,7 +1,7 @@
 /**
  * Who may claim requests in Traefik. All routers compete for every request, so a rule or a priority
  * could take another service's requests, with their cookies. Only the default rule has an owner:
- * that of the service's name (decision 152).
+ * that of the service's name (docs/design/access.md#routes).
  */
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';

@@ -1,4 +1,4 @@
-/** Limits the services and instances that one user may have (decision 150). */
+/** Limits the services and instances that one user may have (docs/design/access.md#shares). */
 
 import {
   countEntries,

@@ -1,6 +1,7 @@
 /**
- * The handlers of the endpoints `mz.secret.*` (decision 163). A secret is a key of the configuration
- * store. Its value there is only the id of an encrypted set on the masters' disks.
+ * The handlers of the endpoints `mz.secret.*` (docs/design/services.md#named-secrets). A secret is
+ * a key of the configuration store. Its value there is only the id of an encrypted set on the
+ * masters' disks.
  */
 
 import { type Caller, requirePermission } from '#actors/shared/auth/caller.ts';

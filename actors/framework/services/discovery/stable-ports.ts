@@ -1,7 +1,7 @@
 /**
  * Remembers the ports of each index that has a volume, because a replicated store keeps the
- * addresses of its members in its data (decision 94). So does an index that keeps its container,
- * whose port bindings cannot change.
+ * addresses of its members in its data (docs/design/services.md#names-and-ports-of-members). So
+ * does an index that keeps its container, whose port bindings cannot change.
  */
 
 import type { PortClaim, ServiceHost } from '#actors/client/system/service-host.ts';

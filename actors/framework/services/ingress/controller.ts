@@ -1,6 +1,7 @@
 /**
- * Connects the services with the instances of the ingress (decision 165). Routes reach them as a
- * configuration key, and their state comes back as the file `report` of their sandboxes.
+ * Connects the services with the instances of the ingress (docs/design/services.md#the-ingress).
+ * Routes reach them as a configuration key, and their state comes back as the file `report` of
+ * their sandboxes.
  */
 
 import { LOCAL_USER } from '#protocol/auth/owners.ts';

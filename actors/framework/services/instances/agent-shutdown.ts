@@ -1,6 +1,6 @@
 /**
  * Retires the instances of agents that shut down, so that they stop as in an update. Among them,
- * what others depend on is retired last (decision 88).
+ * what others depend on is retired last (docs/design/services.md#shutdown-of-a-host).
  */
 import {
   FOREIGN_DEPENDENTS_MS,

@@ -1,4 +1,7 @@
-/** Decides from checks, time and crashes whether an instance and its version are good (decision 92). */
+/**
+ * Decides from checks, time and crashes whether an instance and its version are good
+ * (docs/design/services.md#health).
+ */
 
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';

@@ -1,4 +1,7 @@
-/** Decides as whom a version's image runs, and explains that decision (decision 128). */
+/**
+ * Decides as whom a version's image runs, and explains that decision
+ * (docs/design/services.md#an-image-runs-as-it-declares).
+ */
 
 import {
   type AccountId,

@@ -1,7 +1,8 @@
 /**
- * The secrets of a definition (decision 163). A *named* secret is a key of the configuration store,
- * and is pinned like one. A secret that is passed *by value* is in the definition's payload: as a
- * variable, or as a file in `secrets/`, which is where those of a Compose file go.
+ * The secrets of a definition (docs/design/services.md#named-secrets). A *named* secret is a key of
+ * the configuration store, and is pinned like one. A secret that is passed *by value* is in the
+ * definition's payload: as a variable, or as a file in `secrets/`, which is where those of a
+ * Compose file go.
  */
 
 import { SECRET_FILES_DIRECTORY, SECRET_PREFIX } from '#protocol/tasks/spec/task-secrets.ts';

@@ -1,4 +1,6 @@
-/** The one image that all tasks of a version run (decision 125). */
+/**
+ * The one image that all tasks of a version run (docs/design/services.md#one-image-for-a-version).
+ */
 
 import { getImageReference } from '#protocol/services/spec/images.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';

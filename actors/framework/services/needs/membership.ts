@@ -1,4 +1,7 @@
-/** An application has no record: it consists of the services and volumes that name it (decision 124). */
+/**
+ * An application has no record: it consists of the services and volumes that name it
+ * (docs/design/services.md#applications).
+ */
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ServiceSettings } from '#protocol/services/service-spec.ts';
 import { describeApplication, type ScopedName } from '#protocol/services/spec/names.ts';

@@ -1,4 +1,7 @@
-/** Decides who may receive a named secret and which value, and finds outdated values (decision 163). */
+/**
+ * Decides who may receive a named secret and which value, and finds outdated values
+ * (docs/design/services.md#named-secrets).
+ */
 
 import type { SecretDelivery } from '#actors/client/system/bundled-framework.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';

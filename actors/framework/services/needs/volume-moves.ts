@@ -1,4 +1,7 @@
-/** Finds the moves of volumes that keep a service's instances from running (decision 166). */
+/**
+ * Finds the moves of volumes that keep a service's instances from running
+ * (docs/design/services.md#moving-volumes).
+ */
 
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { isMoveActive, stopsInstances } from '#protocol/cluster/volume-usage.ts';

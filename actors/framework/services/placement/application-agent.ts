@@ -2,7 +2,7 @@
  * Chooses the one agent of an application with networks. An application is a set of services (its
  * *members*) from one file. Its private networks exist on one host only, so all its instances must
  * run there. The choice (the *binding*) changes only while the application has no task there that
- * the master still counts on (decision 127).
+ * the master still counts on (docs/design/services.md#private-networks).
  */
 
 import type { CandidateAgent } from '#actors/client/system/service-host.ts';

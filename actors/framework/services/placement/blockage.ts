@@ -1,4 +1,7 @@
-/** Decides when waiting cannot give a deployment the room that it lacks (decision 90). */
+/**
+ * Decides when waiting cannot give a deployment the room that it lacks
+ * (docs/design/services.md#updates-on-a-full-cluster).
+ */
 import type { Obstacle } from '#actors/client/system/service-host.ts';
 import {
   getDeployment,

@@ -1,7 +1,8 @@
 /**
  * Decides for the services whether volumes may move to an agent, and which must move together
- * (decision 166). A task runs on one agent, so its volumes are *tied*. So are all volumes of an
- * application with networks. Stopped services count too, because they will start again.
+ * (docs/design/services.md#moving-volumes). A task runs on one agent, so its volumes are *tied*. So
+ * are all volumes of an application with networks. Stopped services count too, because they will
+ * start again.
  */
 
 import type { MoveObstacle, MovingVolumes } from '#actors/client/system/service-host.ts';

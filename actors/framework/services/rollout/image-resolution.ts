@@ -1,4 +1,6 @@
-/** Finds the image that a version's tag names now (decision 125). */
+/**
+ * Finds the image that a version's tag names now (docs/design/services.md#one-image-for-a-version).
+ */
 
 import type { ImageRequest } from '#protocol/services/spec/images.ts';
 import { listInstances, type Service, type Version, type VersionImage } from '../model/records.ts';

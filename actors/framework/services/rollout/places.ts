@@ -1,6 +1,6 @@
 /**
  * Keeps the resources of a service's instances between their tasks, and lets an instance stop for
- * its successor only when the successor has room (decision 90).
+ * its successor only when the successor has room (docs/design/services.md#places).
  *
  * A *place* is the master's reservation for one index of a service. When the index's task ends, the
  * place keeps its resources, so that queued batch tasks cannot take them. Each pass of the

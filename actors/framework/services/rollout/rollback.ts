@@ -1,7 +1,7 @@
 /**
- * Builds what `service rollback` deploys: an earlier version with today's secrets (decision 163).
- * The automatic rollback of a failed deployment does not come here. It restores exactly what ran,
- * because a new secret may be what has failed.
+ * Builds what `service rollback` deploys: an earlier version with today's secrets
+ * (docs/design/services.md#named-secrets). The automatic rollback of a failed deployment does not
+ * come here. It restores exactly what ran, because a new secret may be what has failed.
  */
 
 import { MesozooError } from '#protocol/core/errors.ts';

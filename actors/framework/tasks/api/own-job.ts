@@ -1,7 +1,8 @@
 /**
- * Serves the requests that agents relay for tasks without a login (decision 119). A task's own job
- * is the task with all of its ranks. An element of an array is a job by itself, and sees of its
- * array only what every user sees.
+ * Serves the requests that agents relay for tasks without a login
+ * (docs/design/access.md#a-task-without-a-login). A task's own job is the task with all of its
+ * ranks. An element of an array is a job by itself, and sees of its array only what every user
+ * sees.
  */
 
 import type { Caller } from '#actors/shared/auth/caller.ts';

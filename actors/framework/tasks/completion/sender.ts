@@ -1,7 +1,7 @@
 /**
  * Builds the task that sends a completion webhook. It runs on an agent under the account of the
  * completed task, so it can reach only what that task could reach, and nothing private to the
- * masters (decision 32).
+ * masters (docs/design/tasks.md#schedules-and-notifications).
  */
 
 import { findProxy } from '#protocol/core/http-proxy.ts';

@@ -1,7 +1,7 @@
 /**
- * The schedules that an application's file declares (decision 164). Each is an ordinary schedule that
- * names a service, and stores only its command. The rest of its task comes from the service when it
- * is due.
+ * The schedules that an application's file declares (docs/design/services.md#schedules). Each is an
+ * ordinary schedule that names a service, and stores only its command. The rest of its task comes
+ * from the service when it is due.
  */
 
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';

@@ -1,7 +1,7 @@
 /**
  * Submits the tasks of cron schedules when they are due. Each run has an idempotency key, and its
  * task is written before the schedule records it, so a failover neither loses nor duplicates a run
- * (decision 32).
+ * (docs/design/tasks.md#schedules-and-notifications).
  */
 
 import type { TreeReaderDeps } from '#actors/client/tree-reader.ts';

@@ -1,7 +1,8 @@
 /**
- * Converts between the numbers of ends and their public positions (decision 116). A *term* is the
- * range of numbers that one leader has assigned, and has a random id. A position contains that id,
- * so it is not valid in another cluster, or in data that have lost its end and reused the number.
+ * Converts between the numbers of ends and their public positions
+ * (docs/design/tasks.md#positions-of-ends). A *term* is the range of numbers that one leader has
+ * assigned, and has a random id. A position contains that id, so it is not valid in another
+ * cluster, or in data that have lost its end and reused the number.
  */
 
 import type { BundledDeps, WriteGroup } from '#actors/client/system/bundled-framework.ts';

@@ -1,6 +1,7 @@
 /**
- * Numbers the ends of tasks, in each task's own record (decision 116). Numbers are assigned in the
- * order of the writes, so the committed ones have no gap wherever a failover cuts a batch.
+ * Numbers the ends of tasks, in each task's own record (docs/design/tasks.md#positions-of-ends).
+ * Numbers are assigned in the order of the writes, so the committed ones have no gap wherever a
+ * failover cuts a batch.
  */
 
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';

@@ -1,6 +1,6 @@
 /**
  * Locates the files of tasks and signs grants to read them. The files themselves never pass through
- * the master (decision 30).
+ * the master (docs/design/agents.md#transfers-between-agents).
  */
 
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';

@@ -1,6 +1,7 @@
 /**
- * The rules by which a history store adds, compacts and deletes records (decision 162). Each replica
- * applies them by itself. The store in memory and the one in SQLite differ only in their `Tables`.
+ * The rules by which a history store adds, compacts and deletes records
+ * (docs/design/tasks.md#compaction). Each replica applies them by itself. The store in memory and
+ * the one in SQLite differ only in their `Tables`.
  */
 import {
   type Columns,

@@ -1,7 +1,8 @@
 /**
- * Derives which tasks are in use, so that their records, output and artifacts stay (decision 161).
- * A task is in use while its array, its workflow or a dependent task has not ended. Tasks are named
- * by ranges of their numbers, so an array of a million elements costs one number.
+ * Derives which tasks are in use, so that their records, output and artifacts stay
+ * (docs/design/tasks.md#retention). A task is in use while its array, its workflow or a dependent
+ * task has not ended. Tasks are named by ranges of their numbers, so an array of a million elements
+ * costs one number.
  */
 
 import { z } from 'zod';

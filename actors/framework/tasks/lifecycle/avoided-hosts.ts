@@ -1,4 +1,7 @@
-/** Keeps a task from the hosts on which it, or its owner's other tasks, have failed (decision 157). */
+/**
+ * Keeps a task from the hosts on which it, or its owner's other tasks, have failed
+ * (docs/design/scheduling.md#comparing-hosts).
+ */
 
 import { type LaunchHost, SUSPECT_REASON } from '#actors/client/system/launch-host.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';

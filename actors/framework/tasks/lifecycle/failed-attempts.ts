@@ -1,5 +1,6 @@
 /**
- * Ends attempts, and chooses where a task goes after a failed one (decision 157).
+ * Ends attempts, and chooses where a task goes after a failed one
+ * (docs/design/tasks.md#failed-attempts).
  *
  * A command that has ended by itself has its result, whatever was wrong with its host: only a retry
  * that its owner has written repeats it. That retry avoids the host of the failure. The results go

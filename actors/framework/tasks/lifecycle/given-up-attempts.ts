@@ -1,7 +1,7 @@
 /**
  * What an attempt still means for its task after the master has *given it up*: its agent was
- * unreachable for too long, and its process may have gone on (decision 156). Its success ends the
- * task, unless a later attempt has started.
+ * unreachable for too long, and its process may have gone on (docs/design/tasks.md#late-successes).
+ * Its success ends the task, unless a later attempt has started.
  */
 
 import type { StatusUpdate } from '#protocol/agents/messages.ts';

@@ -1,7 +1,7 @@
 /**
- * Kills the tasks whose lease has ended (decision 71). A *lease* ties a task to a *holder*, so that
- * it does not outlive whoever needs it. The holder is a session, or one attempt of another task. An
- * array is tracked as one task.
+ * Kills the tasks whose lease has ended (docs/design/tasks.md#leases). A *lease* ties a task to a
+ * *holder*, so that it does not outlive whoever needs it. The holder is a session, or one attempt
+ * of another task. An array is tracked as one task.
  */
 
 import type { CoordClient } from '#actors/client/contract.ts';

@@ -1,6 +1,6 @@
 /**
  * Keeps the tasks that were lost with their hosts apart, and lists those that are held at a limit
- * of requeues (decision 158).
+ * of requeues (docs/design/tasks.md#bounds-of-requeues).
  *
  * A task that crashes its host takes its neighbours along, and the scheduler would put them side by
  * side again. So a *suspect*, a task with `limits.lossesUntilApart` losses, shares no host with any

@@ -1,4 +1,7 @@
-/** What a task needs of a host before its command can start (decision 140). */
+/**
+ * What a task needs of a host before its command can start
+ * (docs/design/scheduling.md#prerequisites-of-a-launch).
+ */
 
 import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';

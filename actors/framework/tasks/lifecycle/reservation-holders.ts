@@ -1,6 +1,6 @@
 /**
- * Keeps a suspect host (decision 157) from costing a task its backfill reservation. A large job may
- * have waited for days, and the suspicion is only a guess.
+ * Keeps a suspect host (docs/design/scheduling.md#comparing-hosts) from costing a task its backfill
+ * reservation. A large job may have waited for days, and the suspicion is only a guess.
  *
  * Other tasks learn of a suspect host when they are placed there, and then queue a new request. That
  * would end a reservation. So we amend the requests of the few *holders* of reservations in place:

@@ -1,4 +1,7 @@
-/** Gives a task that names no memory its role's default for each cpu (decision 38). */
+/**
+ * Gives a task that names no memory its role's default for each cpu
+ * (docs/design/scheduling.md#default-resources).
+ */
 
 import { limits } from '#protocol/core/limits.ts';
 import { DEFAULT_CPUS } from '#protocol/resources/defaults.ts';

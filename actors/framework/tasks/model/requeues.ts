@@ -1,8 +1,8 @@
 /**
- * Why a task has returned to the queue without using a retry, and the limits of that (decision
- * 158). A *loss* is an attempt that has vanished without notice, with its host or its wrapper, or
- * that the kernel has killed for its host's memory. A *rejection* is a launch that an agent has
- * refused. The task may be the cause of either.
+ * Why a task has returned to the queue without using a retry, and the limits of that
+ * (docs/design/tasks.md#bounds-of-requeues). A *loss* is an attempt that has vanished without
+ * notice, with its host or its wrapper, or that the kernel has killed for its host's memory. A
+ * *rejection* is a launch that an agent has refused. The task may be the cause of either.
  */
 import { limits } from '#protocol/core/limits.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';

@@ -1,4 +1,4 @@
-/** Which tasks may run on lent cpus (decision 108). */
+/** Which tasks may run on lent cpus (docs/design/scheduling.md#lending). */
 
 import type { LendingFields } from '#actors/client/system/launch-host.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';

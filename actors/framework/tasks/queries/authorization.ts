@@ -1,6 +1,6 @@
 /**
- * Authorization for tasks: who may control them, and which fields other users see (decision 46).
- * submit/admission.ts decides who may submit them.
+ * Authorization for tasks: who may control them, and which fields other users see
+ * (docs/design/access.md#ownership-and-redaction). submit/admission.ts decides who may submit them.
  */
 
 import { type Caller, mayManage, requireManagePermission } from '#actors/shared/auth/caller.ts';

@@ -1,4 +1,7 @@
-/** Builds the items of `mz.task.list`: whole views, or only their `fields` (decision 129). */
+/**
+ * Builds the items of `mz.task.list`: whole views, or only their `fields`
+ * (docs/design/actors.md#lists-with-fields).
+ */
 
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import { splitField } from '#protocol/tasks/task-search.ts';

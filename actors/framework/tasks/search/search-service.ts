@@ -1,6 +1,6 @@
 /**
  * Answers `mz.task.search` in time slices, and caches the result lists that clients are paging
- * through (decision 52).
+ * through (docs/design/actors.md#task-search).
  */
 
 import { catchErrors, TimeSlicer } from '#actors/core/time-slicer.ts';

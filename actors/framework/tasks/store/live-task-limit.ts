@@ -1,4 +1,7 @@
-/** Counts and limits each owner's waiting and running tasks, and their dependencies (decision 150). */
+/**
+ * Counts and limits each owner's waiting and running tasks, and their dependencies
+ * (docs/design/access.md#shares).
+ */
 
 import { type Holder, OwnerCounts, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';

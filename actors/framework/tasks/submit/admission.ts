@@ -1,6 +1,6 @@
 /**
  * Decides whether work may enter a role, and gives it the role's defaults. Everything that creates
- * a task, runs one again or moves one passes through `admit` (decision 152).
+ * a task, runs one again or moves one passes through `admit` (docs/design/access.md#admission).
  */
 
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';

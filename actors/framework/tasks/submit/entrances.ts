@@ -14,7 +14,9 @@ export type Check =
   | 'activeOwner'
   /** Whoever asks has `submit` or `manage` in the role. */
   | 'callerPermission'
-  /** The role is configured, if any role has a limit (decision 123). */
+  /**
+   * The role is configured, if any role has a limit (docs/design/scheduling.md#limits-of-roles).
+   */
   | 'usableRole'
   /** The owner may run images. */
   | 'image'

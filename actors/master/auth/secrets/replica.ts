@@ -1,7 +1,7 @@
 /**
  * One master's replica of the task secrets, on leaders and standbys alike: one sealed file per set
- * (decision 50). Sets are content-addressed, so replicas need no consensus; each fetches what it
- * lacks from the others (anti-entropy).
+ * (docs/design/access.md#secrets-of-tasks). Sets are content-addressed, so replicas need no
+ * consensus; each fetches what it lacks from the others (anti-entropy).
  */
 
 import type { Ports, SaveCallback, Storage } from '#actors/ports/actor.ts';

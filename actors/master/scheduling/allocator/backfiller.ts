@@ -1,6 +1,7 @@
 /**
- * The allocator's backfill (decision 63): decides which pending requests get a reservation, starts
- * them as soon as they fit, and fills the time until then with requests that end before it.
+ * The allocator's backfill (docs/design/scheduling.md#backfill): decides which pending requests get
+ * a reservation, starts them as soon as they fit, and fills the time until then with requests that
+ * end before it.
  *
  * A *reservation* keeps resources for a request that does not fit yet, so that smaller ones cannot
  * starve it. A *promotion* is the request of a task on lent cpus for an allocation on its agent.

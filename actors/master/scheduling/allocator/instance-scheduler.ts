@@ -1,5 +1,6 @@
 /**
- * Serves the requests of service instances, before the policy serves any other (decision 90).
+ * Serves the requests of service instances, before the policy serves any other
+ * (docs/design/services.md#places).
  *
  * A *place* is the resources that one instance keeps between its tasks, so that batch work cannot
  * take them during a restart or an update. A request is either for a task, or for the room that a

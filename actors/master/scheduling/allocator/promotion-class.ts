@@ -1,6 +1,6 @@
 /**
- * The equivalence class of promotions (decision 108): requests of revocable attempts for exactly the
- * resources in which they already run.
+ * The equivalence class of promotions (docs/design/scheduling.md#promotion): requests of revocable
+ * attempts for exactly the resources in which they already run.
  */
 import { contains, type Resources } from '#protocol/resources/resources.ts';
 import type { Ledger, ResourcePool } from '../ledger/ledger.ts';

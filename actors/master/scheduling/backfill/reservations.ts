@@ -1,8 +1,9 @@
 /**
- * The backfill reservations (decision 63). A reservation withholds from other requests only those
- * free resources that its request will need at its start, and only from requests that would still
- * run then. As in EASY backfilling (Lifka 1995), one request of those that wait for the same
- * resources has a reservation. One that waits for other resources or agents gets its own.
+ * The backfill reservations (docs/design/scheduling.md#reservations). A reservation withholds from
+ * other requests only those free resources that its request will need at its start, and only from
+ * requests that would still run then. As in EASY backfilling (Lifka 1995), one request of those
+ * that wait for the same resources has a reservation. One that waits for other resources or agents
+ * gets its own.
  *
  * Plans and admissions use only time limits, so that a wrong prediction cannot delay a reservation.
  *

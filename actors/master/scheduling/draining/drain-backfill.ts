@@ -1,6 +1,7 @@
 /**
- * Starts work on draining agents (decision 123), after the allocator has placed all that fits on open
- * ones: tasks whose time limit ends before the deadline, and per-agent instances that have crashed.
+ * Starts work on draining agents (docs/design/scheduling.md#draining-agents), after the allocator
+ * has placed all that fits on open ones: tasks whose time limit ends before the deadline, and
+ * per-agent instances that have crashed.
  */
 
 import { add, type Quantities, tally, toQuantities } from '#protocol/resources/quantities.ts';

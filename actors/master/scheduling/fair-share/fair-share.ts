@@ -1,6 +1,7 @@
 /**
- * Fair share between the users of a role (decision 64): tracks what each user holds and has used.
- * The ledger reports every change, and allocator/user-queues.ts orders the users by their load.
+ * Fair share between the users of a role (docs/design/scheduling.md#fair-share): tracks what each
+ * user holds and has used. The ledger reports every change, and allocator/user-queues.ts orders the
+ * users by their load.
  */
 import { DEFAULT_HALF_LIFE_SECONDS } from '#protocol/cluster/role-api.ts';
 import type { FullQuantities, Quantities } from '#protocol/resources/quantities.ts';

@@ -1,7 +1,7 @@
 /**
- * The ledger of lent cpus (decision 108). A loan is what a revocable attempt or offer holds: cpus that
- * are allocated to others but unused, and other resources that are free. No pool, role total or fair
- * share counts a loan, so the allocator decides as if there were none.
+ * The ledger of lent cpus (docs/design/scheduling.md#lending). A loan is what a revocable attempt
+ * or offer holds: cpus that are allocated to others but unused, and other resources that are free.
+ * No pool, role total or fair share counts a loan, so the allocator decides as if there were none.
  */
 import { assert } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';

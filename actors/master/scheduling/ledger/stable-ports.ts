@@ -1,7 +1,7 @@
 /**
- * The ports that service instances with volumes have had, and get again (decision 94). They are not
- * allocated while their instance is stopped: no offer contains them, and a task gets them only if
- * the agent has no others.
+ * The ports that service instances with volumes have had, and get again
+ * (docs/design/services.md#names-and-ports-of-members). They are not allocated while their instance
+ * is stopped: no offer contains them, and a task gets them only if the agent has no others.
  */
 
 import type { PortClaim } from '#actors/client/system/service-host.ts';

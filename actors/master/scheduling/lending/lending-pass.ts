@@ -1,8 +1,8 @@
 /**
- * The lending pass (decision 108). After the allocator has placed all that fits, it gives loans to
- * the waiting requests that have opted in. A *loan* consists of cpus that other tasks hold but do
- * not use, and of free memory. Its task is *revocable*: it runs at idle priority, and may be
- * evicted.
+ * The lending pass (docs/design/scheduling.md#lending). After the allocator has placed all that
+ * fits, it gives loans to the waiting requests that have opted in. A *loan* consists of cpus that
+ * other tasks hold but do not use, and of free memory. Its task is *revocable*: it runs at idle
+ * priority, and may be evicted.
  */
 
 import { Heap } from '#actors/shared/heap.ts';

@@ -1,4 +1,7 @@
-/** Chooses the models of a request's GPUs on an agent that has several (decision 122). */
+/**
+ * Chooses the models of a request's GPUs on an agent that has several
+ * (docs/design/scheduling.md#gpus).
+ */
 import {
   listGpuModelResources,
   listGpuModels,

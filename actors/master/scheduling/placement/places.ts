@@ -1,7 +1,8 @@
 /**
- * The places of service instances (decision 90). A place keeps allocations in the ledger while its
- * instance has no running task, and the instance's next task takes them over. The kernel fills
- * places; only their service gives them up. The service also stores them for the next leader.
+ * The places of service instances (docs/design/services.md#places). A place keeps allocations in
+ * the ledger while its instance has no running task, and the instance's next task takes them over.
+ * The kernel fills places; only their service gives them up. The service also stores them for the
+ * next leader.
  */
 import {
   intersectResources,

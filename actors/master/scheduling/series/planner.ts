@@ -1,7 +1,8 @@
 /**
- * Forms series (decision 66). When the policy has chosen a short task, its allocation becomes a time
- * slice for that user's next tasks of the same size, which the agent runs one after another. Quotas
- * and fair share see one allocation, and the policy chooses again when the slice has ended.
+ * Forms series (docs/design/scheduling.md#series-of-short-tasks). When the policy has chosen a
+ * short task, its allocation becomes a time slice for that user's next tasks of the same size,
+ * which the agent runs one after another. Quotas and fair share see one allocation, and the policy
+ * chooses again when the slice has ended.
  */
 import { limits } from '#protocol/core/limits.ts';
 import type { BackfillReservations } from '../backfill/reservations.ts';

@@ -1,1 +1,4 @@
-"""Finds the cluster, logs in, and sends requests. Decision 167 has the reason for this port."""
+"""Finds the cluster, logs in, and sends requests.
+
+docs/design/actors.md#python has the reason for this port.
+"""

@@ -1,1 +1,1 @@
-"""Runs Python functions as tasks (decision 168)."""
+"""Runs Python functions as tasks (docs/design/actors.md#python)."""

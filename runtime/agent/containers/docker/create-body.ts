@@ -37,8 +37,9 @@ export interface ResolvedLaunch {
 }
 
 /**
- * `container.declared` is set for a service's container, which runs as its image declares (decision
- * 128). A batch task's container gets our defaults instead.
+ * `container.declared` is set for a service's container, which runs as its image declares
+ * (docs/design/services.md#an-image-runs-as-it-declares). A batch task's container gets our
+ * defaults instead.
  */
 export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: ResolvedLaunch) {
   const { image, account, userMode, profile } = resolved;

@@ -1,4 +1,7 @@
-/** Decides whether a service's container runs as its image's user, and what that needs (decision 128). */
+/**
+ * Decides whether a service's container runs as its image's user, and what that needs
+ * (docs/design/services.md#an-image-runs-as-it-declares).
+ */
 import { chmodSync, existsSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { ImageSpec } from '#actors/ports/containers.ts';

@@ -1,4 +1,7 @@
-/** Finds out which engine answers at the socket, and what the agent can run on it (decision 142). */
+/**
+ * Finds out which engine answers at the socket, and what the agent can run on it
+ * (docs/design/agents.md#engines).
+ */
 import { statSync } from 'node:fs';
 import type { Capability } from '#actors/agent/model/capabilities.ts';
 import {

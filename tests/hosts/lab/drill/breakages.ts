@@ -1,6 +1,6 @@
 /**
- * Ways to break a host that mesozoo has no code for, and so must find by comparing hosts (decision
- * 157). Each fails every job that runs convert.py there.
+ * Ways to break a host that mesozoo has no code for, and so must find by comparing hosts
+ * (docs/design/scheduling.md#comparing-hosts). Each fails every job that runs convert.py there.
  */
 import type { LabHost } from '../host.ts';
 import { quote } from '../shell.ts';

@@ -1,7 +1,7 @@
 /**
  * The rounds that have the cluster to themselves. A job that meets two faults may fail, and any
- * success of a user on a host clears that host (decision 157). Beside other rounds, the checks here
- * would therefore hold only by luck.
+ * success of a user on a host clears that host (docs/design/scheduling.md#comparing-hosts). Beside
+ * other rounds, the checks here would therefore hold only by luck.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Account } from '../accounts.ts';

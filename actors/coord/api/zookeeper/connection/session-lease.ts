@@ -1,5 +1,6 @@
 /**
- * The session lease of a ZooKeeper client, which its coord keeps for it (decision 21).
+ * The session lease of a ZooKeeper client, which its coord keeps for it
+ * (docs/design/sessions.md#leases-of-zookeepers-clients).
  *
  * Any bytes make such a client trust its session for another two thirds of the timeout, and the
  * close of its connection may never reach it. A leader expires the session no earlier than one

@@ -1,4 +1,4 @@
-/** Builds large HTTP responses in time slices (docs/decisions/0043). */
+/** Builds large HTTP responses in time slices (docs/design/masters.md#state-responses). */
 
 import { TimeSlicer } from '#actors/core/time-slicer.ts';
 import type { HttpResponse } from '#actors/ports/actor.ts';
