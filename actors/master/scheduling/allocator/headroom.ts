@@ -1,6 +1,6 @@
 /**
  * Quota headroom. Without task preemption, a guarantee holds only if its unused part stays free
- * somewhere in the cluster. As in Mesos (its docs/quota.md), this applies to top-level roles.
+ * somewhere in the cluster. As in Mesos (its page "Quota"), this applies to top-level roles.
  */
 import {
   add,
