@@ -39,7 +39,6 @@ const WAITING_FILES = [
   'tests/executors/services.',
   'tests/existing-nats/second-cluster.',
   'tests/hosts/lab/drill/drill.',
-  'tests/hosts/lab/time-lapse/time-lapse.',
   'tests/operations/backup.',
   'tests/operations/secrets.',
   'tests/operations/upgrade/logins.',

@@ -20,7 +20,6 @@ const LONG_FILES = [
   'tests/services/stack/stop.',
   'tests/hosts/lab/trust.',
   'tests/operations/installation.',
-  'tests/workloads/hadoop/word-count.',
   'tests/services/images/engines/engines.',
   'tests/existing-nats/orders.',
   'tests/cluster/web-ui.',
