@@ -203,7 +203,12 @@ assert [end["state"] for end in ends] == n * ["TASK_FINISHED"]`,
       command('ps --all', 'row', `mesozoo ps --all | rows '${NAME}'`),
       command('usage', 'nothing', 'mesozoo usage'),
       slurm('sacct', 'row', 'sacct | rows CANCELLED'),
-      command('retry --all', 'write', 'mesozoo retry --all -y'),
+      // One request retries at most 5,000 tasks.
+      command(
+        'retry, in halves',
+        'write',
+        'for ids in 1-$((n / 2)) $((n / 2 + 1))-$n; do mesozoo retry -y --search id:$ids; done',
+      ),
       slurm('scancel', 'write', 'scancel --me; test -z "$(squeue -h)"'),
     ],
   },

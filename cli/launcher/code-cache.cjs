@@ -3,7 +3,7 @@
  *
  * Node's own compile cache is created before a file runs, so it lacks every lazily compiled function
  * (findings/node-compile-cache-omits-lazy-functions.sh). This cache saves 15 to 23 % of a command's
- * cpu time over Node's (docs/performance.md).
+ * cpu time over Node's.
  */
 const {
   existsSync,
