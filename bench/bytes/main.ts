@@ -35,14 +35,16 @@ const INTERFERING_LOADS = /, (logs|exec)$/;
 
 const options = readOptions({
   rounds: { type: 'string', default: '3' },
-  mib: { type: 'string', default: '400' },
+  mib: { type: 'string' },
   files: { type: 'string', default: '10000' },
   loads: { type: 'string', default: '' },
   'two-hosts': { type: 'boolean', default: false },
   previous: { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
 });
-const sizes = { mib: Number(options.mib), files: Number(options.files) };
+// The output of all rounds must fit on a lab's disk of 4 GB.
+const mib = Number(options.mib ?? (options['two-hosts'] ? 128 : 400));
+const sizes = { mib, files: Number(options.files) };
 const rounds = Number(options.rounds);
 if (![rounds, sizes.mib / 8, sizes.files].every((count) => Number.isInteger(count) && count >= 1)) {
   console.error(
