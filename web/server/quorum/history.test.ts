@@ -75,6 +75,17 @@ test('a leader that is killed, replaced and restarted between two queries is lis
   });
 });
 
+test.each([
+  [100, '100 paused 50'],
+  [170, '130 paused 20'],
+])('an election is a pause, also if the exit at %i ms is reported after it', (exitMs, pause) => {
+  publish('coordinator.2', { value: 'preparing' }, 130);
+  publish('coordinator.2', { value: 'leading' }, 150);
+  exit('coord-1', 'coord-1', exitMs);
+  expect(listEntries().filter((entry) => entry.includes('paused'))).toEqual([pause]);
+  expect(getView().writesPausedSinceMs).toBeUndefined();
+});
+
 test('a reply from before an exit does not bring the coord back', () => {
   exit('coord-2', 'coord-2', 300);
   query(['leading', 'following', 'following'], 299);

@@ -143,7 +143,9 @@ export class QuorumHistory {
     const { downEntry } = server;
     if (downEntry?.kind === 'silent' && atMs - downEntry.atMs < SILENCE_ERROR_MS)
       this.entries = this.entries.filter((other) => other !== downEntry);
-    if (this.isOnlyLeader(server)) this.beginPause(atMs);
+    // The news of an exit can arrive after that of the successor's election.
+    const hasLed = server.view.state?.path === 'leading' && !downEntry && atMs < this.resumedAtMs;
+    if (hasLed || this.isOnlyLeader(server)) this.beginPause(atMs);
     this.markDown(server, entry, nowMs);
   }
 
@@ -167,6 +169,9 @@ export class QuorumHistory {
     if (state.path === view.state?.path && state.sinceMs === view.state.sinceMs) return;
     const atMs = state.sinceMs;
     if (this.isOnlyLeader(server) && state.path !== 'leading') this.beginPause(atMs);
+    // Nobody may have seen the old leader end, but no write is decided during a prepare phase.
+    if (state.path === 'leading' && view.state?.path === 'preparing')
+      this.beginPause(view.state.sinceMs);
     view.state = state;
     if (state.path === SERVING) this.add(server, { kind: 'serving', atMs }, seenAtMs);
     if (state.path !== 'leading') return;
@@ -223,10 +228,14 @@ export class QuorumHistory {
   }
 
   private beginPause(atMs: number): void {
-    const last = this.entries.findLast(
-      ({ kind, lastedMs }) => kind === 'paused' && lastedMs !== undefined,
+    const ended = this.entries.find(
+      (one) => one.kind === 'paused' && one !== this.pause && atMs < one.atMs + one.lastedMs!,
     );
-    if (last !== undefined && atMs < last.atMs + last.lastedMs!) return;
+    if (ended !== undefined) {
+      ended.lastedMs! += Math.max(0, ended.atMs - atMs);
+      ended.atMs = Math.min(ended.atMs, atMs);
+      return;
+    }
     if (this.pause !== undefined) {
       // A query ends late if a coord is silent, so it may show an earlier start than an event.
       this.pause.atMs = Math.min(this.pause.atMs, atMs);
