@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { raiseAddressTimeout } from '#runtime/basics/address-timeout.ts';
 import { isHostStopping } from '#runtime/basics/host-state.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
+import { tuneForBulkData } from '#runtime/process/v8-flags.ts';
 import type { Interrupt, Platform } from './core/context.ts';
 import { exitCodes } from './core/exit-codes.ts';
 import { openPipedInput } from './core/input-source.ts';
@@ -68,9 +69,7 @@ exitOnOutputError(commandName === 'slurm' ? slurmCommandName : 'mesozoo', () => 
 });
 
 if (process.argv.slice(2, 4).some((word) => BULK_COMMANDS.includes(word)))
-  setTimeout(async () => {
-    (await import('#runtime/process/v8-flags.ts')).tuneForBulkData();
-  }, TUNE_GC_AFTER_MS).unref();
+  setTimeout(tuneForBulkData, TUNE_GC_AFTER_MS).unref();
 
 const clusterCommands: CommandTable = {
   up: async () => (await import('./up/commands.ts')).addUp,

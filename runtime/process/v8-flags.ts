@@ -1,5 +1,4 @@
 /** V8 garbage collector flags for the servers, and for commands that move data. */
-import { setFlagsFromString } from 'node:v8';
 
 /**
  * For masters, coords and proxies: starts a major GC when the heap has tripled since the last one.
@@ -7,9 +6,9 @@ import { setFlagsFromString } from 'node:v8';
  * and a coord one per second because of short-lived buffers.
  */
 export function reduceMajorGcFrequency(): void {
-  setFlagsFromString('--heap-growing-percent=200');
+  setFlag('--heap-growing-percent=200');
   // For a young generation of 8 MB, four threads use more CPU time than one.
-  setFlagsFromString('--no-parallel-scavenge');
+  setFlag('--no-parallel-scavenge');
 }
 
 /**
@@ -17,7 +16,7 @@ export function reduceMajorGcFrequency(): void {
  * buffer allocation spends milliseconds on incremental marking.
  */
 export function countBuffersWithHeap(): void {
-  setFlagsFromString('--external-memory-accounted-in-global-limit');
+  setFlag('--external-memory-accounted-in-global-limit');
 }
 
 /**
@@ -28,7 +27,7 @@ export function tuneForShortLivedObjects(): void {
   collectBuffersEarly();
   // Otherwise one scavenge that finds in-flight writes alive makes V8 allocate all later writes in
   // the old generation.
-  setFlagsFromString('--no-allocation-site-pretenuring');
+  setFlag('--no-allocation-site-pretenuring');
 }
 
 /**
@@ -44,6 +43,10 @@ export function tuneForBulkData(): void {
 function collectBuffersEarly(): void {
   // Young buffers are collected at twice this size. By default, V8 would reach its external memory
   // limit first. Later versions of V8 lack the flag, and would print an error.
-  if (process.versions.node.startsWith('24.'))
-    setFlagsFromString('--scavenger-max-new-space-capacity-mb=4');
+  if (process.versions.node.startsWith('24.')) setFlag('--scavenger-max-new-space-capacity-mb=4');
+}
+
+/** Every command imports this file, and few need node:v8. */
+function setFlag(flag: string): void {
+  process.getBuiltinModule('node:v8').setFlagsFromString(flag);
 }
