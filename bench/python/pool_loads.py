@@ -146,6 +146,7 @@ def main() -> None:
     name, scale, chosen, root_pid, *options = sys.argv[1:]
     root = psutil.Process(int(root_pid))
     costs: dict[str, dict[str, float]] = {}
+    system: Any = None
 
     def measure(load: str, run: Callable[[], object]) -> None:
         cpu, started = read_cpu_seconds(root), time.perf_counter()
@@ -159,7 +160,6 @@ def main() -> None:
         system = System(name, json.loads(options[0]) if options else {})
         assert system.submit(identity, 1).result() == 1
 
-    system: Any = None
     if name != "process pool":
         importlib.import_module("mesozoo" if name == "mesozoo" else "distributed")
     measure("first", start)

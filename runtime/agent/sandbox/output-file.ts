@@ -38,7 +38,8 @@ function readChunk(path: string, offset: number, length: number) {
   using directory = new TaskDirectory(dirname(path));
   const descriptor = directory.openFile(basename(path), constants.O_RDONLY);
   const { size } = fstatSync(descriptor);
-  const bytes = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, size - offset)));
+  const { buffer } = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, size - offset)));
+  const bytes = new Uint8Array(buffer);
   const count = bytes.length === 0 ? 0 : readSync(descriptor, bytes, 0, bytes.length, offset);
   return { bytes: bytes.subarray(0, count), size };
 }
