@@ -128,7 +128,8 @@ export class QuorumHistory {
     };
   }
 
-  private addChildEvent({ sessionId, snapshot }: ActorEvent | SnapshotEvent, nowMs: number): void {
+  private addChildEvent(event: ActorEvent | SnapshotEvent, nowMs: number): void {
+    const { sessionId, snapshot, createdAt } = event;
     if (!SERVER_CHILD.test(sessionId)) return;
     const exit = childContext.safeParse(snapshot.context).data?.lastExit;
     if (exit === undefined || this.exitTimes.get(sessionId) === exit.atMs) return;
@@ -137,7 +138,7 @@ export class QuorumHistory {
     const coordId = /^coord-(\d+)$/.exec(process)?.[1];
     const server = this.getServer(coordId ? getCoordActor(coordId) : `master.${process}`);
     server.view.lastExit = { atMs, cause };
-    const entry = this.add(server, { kind: 'exited', atMs, cause }, atMs, sessionId);
+    const entry = this.add(server, { kind: 'exited', atMs, cause }, Number(createdAt), sessionId);
     // We hear of this exit late, and the coord is running again.
     if (isCoord(server) && statePath(snapshot.value).startsWith('running')) return;
     const { downEntry } = server;
