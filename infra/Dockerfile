@@ -27,6 +27,8 @@ RUN mesozoo --version && node supervisor/install/compose/bootstrap.ts 2>/dev/nul
     for actor in coord master agent; do \
       node "actors/$actor/main.ts" >/dev/null; [ $? -eq 64 ] || exit 1; \
     done
+# A master bundles the web UI's scripts when a browser first asks for them, so the image needs the bundler.
+RUN node scripts/bundle-web.ts /main.js >/dev/null
 # The process keeps touching this file for as long as it is ready (runtime/process/ready-file.ts).
 HEALTHCHECK --interval=3s --timeout=3s --retries=2 --start-period=90s \
   CMD ["sh", "-c", "find \"$MESOZOO_READY_FILE\" -newermt '5 seconds ago' | grep -q ."]

@@ -42,8 +42,6 @@ const BUILD_INPUTS = [
 ].map((path) => join(root, path));
 const COMMAND_LINE = 'cli/main.ts';
 const TEST_CLUSTER = 'cli/test-cluster/main.ts';
-/** Entry points, relative to web/, of the scripts that a master serves to browsers. */
-const WEB_ENTRIES = ['/cluster/main.ts', '/main.ts'];
 /** How long outdated chunks are kept: a command that is still running may load them. */
 const RETENTION_MS = 24 * 60 * 60 * 1000;
 
@@ -73,10 +71,6 @@ export async function bundleProgram(parent: string, program: string): Promise<Ou
   const mtimesMs = new Map(BUILD_INPUTS.map((path) => [path, statSync(path).mtimeMs]));
   const inputTimes = recordInputTimes(mtimesMs, isOwnSource);
   const files = await compileProgram(program, directory, graph, inputTimes);
-  const webEntries = program === programSources.master ? WEB_ENTRIES : [];
-  const browserChunks = await Promise.all(
-    webEntries.map((entry) => bundleForBrowser(entry, inputTimes)),
-  );
   const listInputs = (ids: readonly string[]) =>
     ids.filter(isOwnSource).map((id) => [relative(root, id), mtimesMs.get(id)]);
   const manifests = new Map([['manifest.json', listInputs([...mtimesMs.keys()])]]);
@@ -91,7 +85,6 @@ export async function bundleProgram(parent: string, program: string): Promise<Ou
         JSON.stringify(buildLineTable(file.map)),
       );
   }
-  for (const { fileName, code } of browserChunks) writeAtomically(join(directory, fileName), code);
   const entry = files.find(({ isEntry }) => isEntry)!.fileName;
   for (const [name, inputs] of manifests)
     writeAtomically(join(directory, name), JSON.stringify({ entry, inputs }));
@@ -171,7 +164,6 @@ function bundleSingleFile(
         lazyRequire,
         lazyPackages,
         inputTimes,
-        ...(source === programSources.master ? [webScripts] : []),
       ],
     },
     {
@@ -191,30 +183,6 @@ function bundleSingleFile(
     },
   );
 }
-
-const toScriptName = (entry: string) => `web${entry.replaceAll('/', '-').replace(/ts$/, 'js')}`;
-
-async function bundleForBrowser(entry: string, inputTimes: Plugin): Promise<OutputChunk> {
-  const [script] = await generate(
-    `web${entry}`,
-    { platform: 'browser', treeshake: true, plugins: [inputTimes] },
-    { format: 'esm', entryFileNames: toScriptName(entry), codeSplitting: false, comments: false },
-  );
-  return script!;
-}
-
-const webScripts: Plugin = {
-  name: 'web UI scripts',
-  load: {
-    filter: { id: /\/web\/server\/bundles\.ts$/ },
-    handler() {
-      const entries = WEB_ENTRIES.map(
-        (entry) => `"${entry}": __dirname + "/${toScriptName(entry)}"`,
-      );
-      return `export const browserBundles = { ${entries.join(', ')} };`;
-    },
-  },
-};
 
 async function generate(
   source: string,

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { COMMIT_FILE, readCommit } from '../runtime/process/commit.ts';
 import { bundleAll } from './bundle.ts';
+import { writeWebScripts } from './bundle-web.ts';
 import { COMPILER, writeDeclarations } from './library/declarations.ts';
 
 const { npm_config_global: isGlobal, npm_config_install_links: copiesLinks } = process.env;
@@ -23,7 +24,7 @@ if (process.argv.includes('--from-git') && isGlobal === 'true' && copiesLinks !=
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = join(root, 'dist');
 rmSync(dist, { recursive: true, force: true });
-await Promise.all([emitClientTypes(), bundleAll(dist)]);
+await Promise.all([emitClientTypes(), bundleAll(dist), writeWebScripts()]);
 writeFileSync(join(root, COMMIT_FILE), readCommit(root) ?? '');
 
 async function emitClientTypes(): Promise<void> {

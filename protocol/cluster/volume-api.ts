@@ -15,6 +15,7 @@ import {
 import { limits } from '../core/limits.ts';
 import { volumeName } from '../resources/volumes.ts';
 import { applicationName } from '../services/spec/names.ts';
+import type { MoveState } from './move-states.ts';
 
 const agentId = z.string().min(1).max(128);
 
@@ -160,12 +161,6 @@ export interface VolumeView {
   /** The move that is under way, or that has ended in the last hour. */
   readonly move?: VolumeMoveView;
 }
-
-/** The states of a move that is under way, in their order. From `starting` on, the target's copy counts. */
-export const activeMoveStates = ['preparing', 'stopping', 'copying', 'starting'] as const;
-/** `refused`: the move has ended before it stopped anything. */
-export const finalMoveStates = ['succeeded', 'refused', 'failed', 'cancelled'] as const;
-export type MoveState = (typeof activeMoveStates | typeof finalMoveStates)[number];
 
 export interface VolumeMoveView {
   /** The same for all volumes that move together. */

@@ -3,13 +3,9 @@
 import { LOCAL_USER } from '../auth/owners.ts';
 import { formatMebibytes } from '../core/format.ts';
 import { getAgentName } from '../core/ids.ts';
+import { activeMoveStates, type MoveState } from './move-states.ts';
 import type { Problem } from './problems.ts';
-import {
-  activeMoveStates,
-  type MoveState,
-  type VolumeMoveView,
-  type VolumeView,
-} from './volume-api.ts';
+import type { VolumeMoveView, VolumeView } from './volume-api.ts';
 
 /** The `sizeMiB` of a volume without a limit, which allocates none of its agent's disk. */
 export const UNLIMITED_SIZE = 0;

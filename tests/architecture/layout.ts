@@ -30,7 +30,7 @@ export function findLargeDirectories(files: readonly SourceFile[]): Violation[] 
     }));
 }
 
-/** Browsers load these files, and do not know the `imports` of package.json. */
+/** These directories import by relative paths throughout. */
 export function checkBrowserImports(file: SourceFile): Violation[] {
   if (!/^(web|protocol)\//.test(file.path)) return [];
   return listImports(file)

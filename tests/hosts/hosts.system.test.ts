@@ -180,7 +180,7 @@ describe.each(servers)(
       const page = await first.runOk(
         `node ${import.meta.dirname}/load-web-ui.mjs http://localhost:5050/`,
       );
-      expect(page).toMatch(/^200 \/web\/lib\/preact[\s\S]*^200 \/web\/cluster\/main/m);
+      expect(page).toMatch(/^200 \/web\/cluster\/main\.js/m);
       expect(page).not.toMatch(/^(?!200)/m);
       expect(await first.runOk(`${home}/cli/slurm/bin/srun hostname`)).toBe('first');
       await first.runOk(`cp ${home}/examples/hello-framework.ts .`);

@@ -1,10 +1,7 @@
 /** Tests the inspector's server on an in-memory cluster, with real sockets. */
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { createWebSocketReceiver, type StatelyInspectionEvent } from '@statelyai/inspect';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { WebSocket } from 'ws';
@@ -14,23 +11,15 @@ import { type InspectionServer, serveInspection } from './inspector-server.ts';
 
 let world: World;
 let server: InspectionServer;
-let directory: string;
 const open: WebSocket[] = [];
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'mesozoo-page-'));
-  writeFileSync(join(directory, 'index.html'), '<script type="module">start()</script><p>page</p>');
-  writeFileSync(join(directory, 'main.ts'), 'const answer: number = 42;\nexport { answer };\n');
-  mkdirSync(join(directory, 'testing'));
-  writeFileSync(join(directory, 'testing', 'secret.ts'), 'export {};');
-  writeFileSync(join(directory, 'notes.txt'), 'not served');
   world = new World();
   server = await serve();
 });
 afterEach(async () => {
   for (const socket of open.splice(0)) if (socket.readyState === socket.OPEN) socket.terminate();
   await server.close();
-  rmSync(directory, { recursive: true });
 });
 
 function serve(port = 0): Promise<InspectionServer> {
@@ -42,7 +31,6 @@ function serve(port = 0): Promise<InspectionServer> {
     version: '1.2.3',
     host: '127.0.0.1',
     port,
-    directory,
   });
 }
 
@@ -101,20 +89,25 @@ async function until(condition: () => boolean): Promise<void> {
 }
 
 describe('the files', () => {
-  it('include the HTML, modules with types stripped, and allowlisted libraries', async () => {
-    expect(await get('/')).toMatchObject({
-      status: 200,
-      headers: { 'content-type': 'text/html; charset=utf-8' },
-    });
-    const main = await get('/main.ts');
-    expect(main).toMatchObject({ headers: { 'content-type': 'text/javascript; charset=utf-8' } });
-    expect(main.body.replaceAll(/ +/g, ' ')).toBe('const answer = 42;\nexport { answer };\n');
-    expect((await get('/lib/preact/dist/preact.mjs')).status).toBe(200);
-  });
+  it('include all that the pages load, with scripts that need no other file', async () => {
+    const paths = ['/elk-worker.min.js'];
+    for (const page of ['/', '/cluster/']) {
+      const { headers, body } = await get(page);
+      expect(headers['content-type']).toBe('text/html; charset=utf-8');
+      for (const [, path] of body.matchAll(/"(?:\.|\/web)(\/[\w/.]+)"/g)) paths.push(path!);
+    }
+    expect(paths).toEqual(expect.arrayContaining(['/main.js', '/cluster/main.js', '/styles.css']));
+    for (const path of paths) {
+      const { status, body } = await get(path);
+      expect(status, path).toBe(200);
+      expect(/^import |ZodError/m.test(body), path).toBe(false);
+    }
+  }, 60_000);
 
   it.each([
-    '/testing/secret.ts',
-    '/notes.txt',
+    '/main.ts',
+    '/testing/main.js',
+    '/tsconfig.json',
     '/../package.json',
     '/..%2fpackage.json',
     '/lib/../package.json',
@@ -132,16 +125,14 @@ describe('the files', () => {
   it('have a Content-Security-Policy that allows only same-origin scripts', async () => {
     const { headers } = await get('/');
     const policy = String(headers['content-security-policy']);
-    expect(policy).toMatch(/^default-src 'none'; script-src 'self' 'sha256-[\w+/=]{44}';/);
+    expect(policy).toMatch(/^default-src 'none'; script-src 'self';/);
     expect(policy).not.toContain('unsafe');
   });
 
   it('are sent again only when they have changed', async () => {
-    const first = await get('/main.ts');
-    const known = { 'if-none-match': String(first.headers.etag) };
-    expect(await get('/main.ts', known)).toMatchObject({ status: 304, body: '' });
-    writeFileSync(join(directory, 'main.ts'), 'export const other = 1;\n');
-    expect(await get('/main.ts', known)).toMatchObject({ status: 200 });
+    const known = { 'if-none-match': String((await get('/styles.css')).headers.etag) };
+    expect(await get('/styles.css', known)).toMatchObject({ status: 304, body: '' });
+    expect(await get('/icon.svg', known)).toMatchObject({ status: 200 });
   });
 
   it('are only for GET', async () => {

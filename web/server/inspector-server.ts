@@ -21,7 +21,7 @@ import { validateHostAndOrigin } from '../../runtime/net/http/guard.ts';
 import type { HttpTls } from '../../runtime/net/http/tls-port.ts';
 import { acceptTls } from '../../runtime/net/http/tls-port.ts';
 import { findPeerUid, getTcpEnds } from '../../runtime/net/tcp-ends.ts';
-import { buildHeaders, type ServedFile, StaticFiles } from './files.ts';
+import { buildHeaders, readStaticFile, type ServedFile } from './files.ts';
 import { EventHub } from './inspector/event-hub.ts';
 import { rejectUpgrade } from './reject-upgrade.ts';
 
@@ -35,8 +35,6 @@ export interface InspectionServerOptions {
   /** 0 selects a free port. */
   readonly port: number;
   readonly tls?: HttpTls | undefined;
-  /** The directory of the static files. Tests pass their own. */
-  readonly directory?: string;
 }
 
 export interface InspectionServer {
@@ -56,9 +54,8 @@ const OTHER_ACCOUNT =
 /** Throws BAD_ARGUMENT when the address cannot be listened on. */
 export async function serveInspection(options: InspectionServerOptions): Promise<InspectionServer> {
   const { host } = options;
-  const files = new StaticFiles(options.directory);
   const hub = new EventHub(options);
-  const http = createServer((request, response) => void serveFile(request, response, files, host));
+  const http = createServer((request, response) => void serveFile(request, response, host));
   const closePending = options.tls && acceptTls(http, options.tls);
   const sockets = new WebSocketServer({ noServer: true, maxPayload: RECEIVED_BYTES_MAX });
   http.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
@@ -145,7 +142,6 @@ function parseUrl(request: IncomingMessage): URL {
 export async function serveFile(
   request: IncomingMessage,
   response: ServerResponse,
-  files: StaticFiles,
   host: string,
 ): Promise<void> {
   const sendText = (status: number, text: string) =>
@@ -156,7 +152,7 @@ export async function serveFile(
     return void sendText(405, 'only GET and HEAD are allowed');
   const path = parseUrl(request).pathname;
   try {
-    const file = await files.read(path);
+    const file = await readStaticFile(path);
     if (file === undefined) return void sendText(404, `not found: ${path}`);
     sendFile(request, response, file);
   } catch (error) {

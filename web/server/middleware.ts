@@ -10,7 +10,7 @@ import type { NodeHttp } from '../../runtime/net/http/http.ts';
 import { downloadPath } from '../model/relay-protocol.ts';
 import type { WebUiServer, WebUiServerOptions } from './web-ui-server.ts';
 
-const isWebUiPath = (path: string) => path === '/' || /^\/(web|protocol)\//.test(path);
+const isWebUiPath = (path: string) => path === '/' || path.startsWith('/web/');
 
 export function withWebUi(http: NodeHttp, options: WebUiServerOptions): Http & { close(): void } {
   let loading: Promise<WebUiServer> | undefined;

@@ -22,9 +22,8 @@ import { rejectedCode } from '../model/inspector-protocol.ts';
 import { HISTORY_MS } from '../model/quorum-view.ts';
 import { livePath, relayPath, type Session, sandboxPath } from '../model/relay-protocol.ts';
 import { authenticate, type HttpHandler, type Principal } from './authentication.ts';
-import { browserBundles } from './bundles.ts';
 import { Downloads } from './downloads.ts';
-import { buildHeaders, type ServedFile, StaticFiles } from './files.ts';
+import { buildHeaders, readStaticFile } from './files.ts';
 import { EventHub, type EventHubOptions } from './inspector/event-hub.ts';
 import { Lingering } from './lingering.ts';
 import { MasterDirectory } from './master-directory.ts';
@@ -71,7 +70,6 @@ const isNavigation = ({ headers }: HttpRequest) => headers.get('accept')?.includ
 export class WebUiServer {
   readonly downloads: Downloads;
   private readonly options: WebUiServerOptions;
-  private readonly files = new StaticFiles();
   private readonly sockets = new WebSocketServer({
     noServer: true,
     maxPayload: limits.webUiRequestBytes,
@@ -96,22 +94,18 @@ export class WebUiServer {
     this.charts = new Lingering(options.clock, CHARTS_LINGER_MS, createHub);
   }
 
-  /**
-   * Handles a GET. URL paths mirror source paths, so that imports resolve for both browser and
-   * compiler.
-   */
+  /** Handles a GET. `/` is the cluster's page, and `/web/` the inspector that it embeds. */
   async handleRequest(request: HttpRequest): Promise<HttpResponse> {
     const { path, headers } = request;
     if (path === sandboxPath) return sandboxResponse;
-    const file = await this.readFile(path);
+    const file = await readStaticFile(path === '/' ? '/cluster/' : path.slice('/web'.length));
     if (file === undefined) return textResponse(404, `not found: ${path}`);
     const head = {
       contentType: file.type,
       headers: buildHeaders(file, await this.getAllowedSources(request)),
     };
     if (isNavigation(request)) this.warmSearchIndex();
-    // The tag of `/` is that of index.html, and does not cover the links that `index` adds to it.
-    return headers.get('if-none-match') === file.tag && path !== '/'
+    return headers.get('if-none-match') === file.tag
       ? { ...head, status: 304, body: '' }
       : { ...head, status: 200, body: file.body };
   }
@@ -192,26 +186,6 @@ export class WebUiServer {
       unauthenticated.delete(oldest!);
       oldest!.terminate();
     }
-  }
-
-  private readFile(path: string): Promise<ServedFile | undefined> {
-    if (path === '/') return this.index();
-    if (path === '/web/cluster/styles.css') return this.files.styles();
-    return this.files.read(path.replace(/^\/web\//, '/'));
-  }
-
-  /**
-   * Without a bundle, adds preload links for all modules, which the browser would otherwise
-   * discover one import at a time.
-   */
-  private async index(): Promise<ServedFile | undefined> {
-    const file = await this.files.read('/cluster/');
-    if (file === undefined || '/cluster/main.ts' in browserBundles) return file;
-    const links = (await this.files.list('cluster'))
-      .filter((path) => path.endsWith('.ts'))
-      .map((path) => `<link rel="modulepreload" href="/web${path}">`);
-    const html = file.body.toString().replace('<!-- modules -->', links.join('\n'));
-    return { ...file, body: Buffer.from(html) };
   }
 
   /**

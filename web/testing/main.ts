@@ -1,6 +1,6 @@
 /**
- * Serves the inspector with a fake cluster, for development: `node web/testing/main.ts
- * [failover|traffic|tasks|all] [PORT]`. Reload the page after a change in `web/`.
+ * Serves the inspector with a fake cluster, for development: `node --watch-path=web
+ * web/testing/main.ts [failover|traffic|tasks|all] [PORT]`. Reload the page after a change.
  */
 import type { LiveItem } from '../model/inspector-protocol.ts';
 import { FakeCluster } from './fake-cluster.ts';

@@ -7,12 +7,9 @@ import {
   type ServerMessage,
   type WatchRequest,
 } from '../model/inspector-protocol.ts';
-import { StaticFiles } from '../server/files.ts';
 import { serveFile } from '../server/inspector-server.ts';
 
 const host = '127.0.0.1';
-/** Shared by all servers, so that the types of each module are stripped once. */
-const files = new StaticFiles();
 
 export interface PageServer {
   readonly url: string;
@@ -33,7 +30,7 @@ export interface PageServerDeps {
 }
 
 export async function startPageServer(deps: PageServerDeps): Promise<PageServer> {
-  const http = createServer((request, response) => void serveFile(request, response, files, host));
+  const http = createServer((request, response) => void serveFile(request, response, host));
   const sockets = new WebSocketServer({ server: http, path: '/live' });
   const emit = (socket: WebSocket, message: ServerMessage) => socket.send(JSON.stringify(message));
   sockets.on('connection', (socket) => {

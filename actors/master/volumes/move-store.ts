@@ -8,7 +8,8 @@
 
 import type { EventFromLogic } from 'xstate';
 import { moveMachine } from '#machines/scheduling/move.ts';
-import type { MoveState, VolumeMoveView } from '#protocol/cluster/volume-api.ts';
+import type { MoveState } from '#protocol/cluster/move-states.ts';
+import type { VolumeMoveView } from '#protocol/cluster/volume-api.ts';
 import { isMoveActive } from '#protocol/cluster/volume-usage.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { InspectedCollection } from '../../core/inspected-collection.ts';

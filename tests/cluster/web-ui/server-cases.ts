@@ -39,16 +39,17 @@ export function serverCases(fixture: () => Fixture): void {
     async () => {
       for (const master of [0, 1]) {
         const page = await fetch(`http://${getHost(master)}/`);
-        expect(await page.text()).toContain('/web/cluster/main.ts');
+        expect(await page.text()).toContain('/web/cluster/main.js');
         expect(page.headers.get('content-security-policy')).toMatch(
           /^default-src 'none'; script-src 'self'/,
         );
         expect(await (await link(master)).call('policy.get')).toMatchObject({ policy: 'fcfs' });
       }
-      const script = await (await fetch(`http://${getHost(0)}/web/cluster/main.ts`)).text();
+      const script = await (await fetch(`http://${getHost(0)}/web/cluster/main.js`)).text();
       expect(script, 'one script for all views').toContain('Outstanding offers');
       for (const path of [
         '/web/server/middleware.ts',
+        '/web/cluster/main.ts',
         '/web/..%2Fpackage.json',
         '/protocol/core/codec.ts',
         '/web/lib/ws/index.js',

@@ -3,7 +3,7 @@
  * web worker.
  */
 import { type Signal, signal } from '@preact/signals';
-import type { ELK } from 'elkjs/lib/elk-api.js';
+import ElkModule, { type ELK } from 'elkjs/lib/elk-api.js';
 import { type Layouts, layOut } from '../../chart/layout.ts';
 import { fonts, type TextFont } from '../../chart/sizes.ts';
 
@@ -36,17 +36,10 @@ async function computeLayout(definition: string, layout: Signal<Layout>): Promis
   }
 }
 
-/** elk-api.js is a classic script: index.html loads it, and it defines this global. */
-declare global {
-  interface Window {
-    readonly ELK: new (options: { workerFactory: () => Worker }) => ELK;
-  }
-}
-
 /** Started ahead of the first chart, because starting takes as long as a layout. */
 let started: ELK | undefined;
 export function getElk(): ELK {
-  started ??= new window.ELK({ workerFactory: startWorker });
+  started ??= new ElkModule.default({ workerFactory: startWorker });
   return started;
 }
 
@@ -55,7 +48,7 @@ export function getElk(): ELK {
  * starts a new worker.
  */
 function startWorker(): Worker {
-  const worker = new Worker('./lib/elkjs/lib/elk-worker.min.js');
+  const worker = new Worker('./elk-worker.min.js');
   worker.addEventListener('error', () => {
     started = undefined;
     for (const [definition, layout] of layouts) {

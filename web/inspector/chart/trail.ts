@@ -12,7 +12,7 @@ interface TransitionAnimation {
   readonly createdAt: number;
 }
 
-/** Matches the animation in chart.css, including its delays. */
+/** Matches the animation in statechart.css, including its delays. */
 const lifetimeMs = 2600;
 /** Steps of one frame are staggered, so that the eye can follow them. */
 const staggerMs = 160;

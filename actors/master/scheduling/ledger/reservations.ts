@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { RecordStore } from '#actors/client/system/record-store.ts';
 import type { RecordReader } from '#actors/client/tree-reader.ts';
-import { activeMoveStates, finalMoveStates } from '#protocol/cluster/volume-api.ts';
+import { activeMoveStates, finalMoveStates } from '#protocol/cluster/move-states.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import {
   mesosResources,

@@ -1,0 +1,26 @@
+/**
+ * Provides the bundled scripts of the web UI and the inspector. A package has no bundler, and
+ * ships them in dist/web. A clone or an image may be read-only, so it bundles them in memory.
+ */
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+
+/** Each is the bundle of the TypeScript file at that path in web/. */
+export const scriptPaths: readonly string[] = ['/cluster/main.js', '/main.js'];
+
+const root = join(import.meta.dirname, '../..');
+
+export async function loadScript(path: string): Promise<Buffer> {
+  if (!existsSync(join(root, 'node_modules/rolldown')))
+    return readFile(join(root, 'dist/web', path));
+  // In a child process, so that the bundler does not stay in a master's memory.
+  const { stdout } = await promisify(execFile)(
+    process.execPath,
+    [join(root, 'scripts/bundle-web.ts'), path],
+    { encoding: 'buffer', maxBuffer: Infinity, env: {} },
+  );
+  return stdout;
+}
