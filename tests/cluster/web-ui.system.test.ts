@@ -15,6 +15,7 @@ import { actionCases } from './web-ui/action-cases.ts';
 import { clusterCases, failoverCase } from './web-ui/cluster-cases.ts';
 import type { Fixture } from './web-ui/fixture.ts';
 import { outageCases } from './web-ui/outage-cases.ts';
+import { remedyCases } from './web-ui/remedy-cases.ts';
 import { serverCases } from './web-ui/server-cases.ts';
 import { serviceCases } from './web-ui/service-cases.ts';
 import { taskCases } from './web-ui/task-cases.ts';
@@ -86,6 +87,7 @@ describe('the web UI', () => {
   describe('actions', () => actionCases(() => fixture));
   describe('services', () => serviceCases(() => fixture));
   outageCases(() => fixture);
+  describe('remedies', () => remedyCases(() => fixture));
 
   test('the inspector shows a master failover', { timeout: 180_000 }, async () => {
     const page = await browser.newPage();

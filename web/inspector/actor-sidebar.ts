@@ -34,7 +34,7 @@ export function ActorSidebar(): VNode {
         <input
           id=${filterInputId}
           type="search"
-          placeholder="Filter by kind, name or state"
+          placeholder="Kind, name or state"
           aria-label="Filter actors by kind, name or state"
           autocomplete="off"
           spellcheck=${false}

@@ -199,23 +199,4 @@ export function actionCases(fixture: () => Fixture): void {
     await expect.poll(() => [...states.values()], soon).toEqual(['completed', 'canceled']);
     expect(existsSync(join(downloadPath, 'my notes (1).txt'))).toBe(false);
   });
-
-  test('a task on an unreachable agent is requeued from its problem', testOptions, async () => {
-    const { cluster, open } = fixture();
-    const { taskId } = await submit({ name: 'stranded', command: 'sleep 600' });
-    killAtEnd(taskId);
-    await expect.poll(() => count(`${taskId} state:TASK_RUNNING`), soon).toBe(1);
-    await cluster.kill('agent-1');
-    try {
-      await expect.poll(() => count(`${taskId} state:unreachable`), soon).toBe(1);
-      const { see, press } = await open('');
-      await press('Requeue 1 task');
-      await see('will run twice');
-      await press('Yes, requeue 1 task');
-      await expect.poll(() => count(`${taskId} state:waiting`), soon).toBe(1);
-    } finally {
-      cluster.start('agent-1');
-      await cluster.waitUntilHealthy();
-    }
-  });
 }

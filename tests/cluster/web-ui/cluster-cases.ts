@@ -99,7 +99,8 @@ export function clusterCases(fixture: () => Fixture): void {
       await press('Agents');
       await page.locator('[data-row]').click();
       await see('Operators only', '.action:has([aria-disabled=true])');
-      await press('Statecharts');
+      expect(await page.$('.top [href="#/charts"], .top [value=charts]')).toBeNull();
+      await page.evaluate(`location.hash = '#/charts'`);
       await see('Only operators may view the statecharts');
       await call('user.remove', { name: 'ada' });
       await see('Log in to this cluster');

@@ -62,10 +62,14 @@ export function outageCases(fixture: () => Fixture): void {
   });
 
   test('without a quorum every page says so, and marks its old data', testOptions, async () => {
-    const { cluster, open } = fixture();
+    const { cluster, call, open } = fixture();
     await cluster.waitUntilHealthy();
-    const { page, see, press, violations } = await open('#/overview', laptop);
+    const { password } = await call<{ password: string }>('user.add', { name: 'oli' });
+    await call('user.grant', { to: 'oli', right: 'operate' });
+    const login = `#login=${btoa(`oli:${password}`)}`;
+    const { page, see, press, violations } = await open(login, laptop);
     await see('of 1 agent active', '.summary');
+    await see('Statecharts', '.top');
     const resume = pauseProcesses('coord-1', 'coord-2');
     await see('No quorum since', '.notice');
     await see('coord-1 and coord-2 do not answer. Running tasks and services continue', '.notice');
@@ -75,9 +79,14 @@ export function outageCases(fixture: () => Fixture): void {
     await press('Details');
     await see('1 of 3 reachable. coord-1 and coord-2 do not answer. The quorum is lost.');
     await see('Writes are paused');
+    await see('No leader', 'tr:has(a[href$="coordinator.3"])');
     await page.setViewport({ width: 390, height: 780 });
     expect(await violations()).toEqual([]);
+    await press('coord-1 stopped answering');
+    await see('will open once a leading master has confirmed');
     resume();
+    await page.waitForSelector('iframe.charts');
+    await page.select('.top select', 'quorum');
     await see('3 of 3 reachable');
     await see('coord-1 answers again after');
     await page.select('.top select', 'overview');

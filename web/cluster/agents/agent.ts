@@ -10,7 +10,7 @@ import { type Content, html } from '../../ui/html.ts';
 import { sendRequest } from '../api/connection.ts';
 import { denyUnlessOperator, hasPermission } from '../api/permissions.ts';
 import { usePolling, useRequest } from '../api/use-request.ts';
-import { Action } from '../components/action.ts';
+import { Action, type ActionProps } from '../components/action.ts';
 import { ChartLink } from '../components/chart-link.ts';
 import { Command } from '../components/command.ts';
 import {
@@ -82,7 +82,7 @@ export function Agent({ id }: { id: string }): VNode {
       <//>
       <${Panel} title="Attributes" note="for use in constraints">
         <dl class="properties">
-          ${Object.entries({ id: agentId, hostname, ...attributes }).map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}
+          ${Object.entries({ agentId, hostname, ...attributes }).map(([name, value]) => html`<dt>${name}</dt><dd>${value}</dd>`)}
         </dl>
       <//>
     </div>
@@ -120,6 +120,16 @@ function formatStateDetails({ state, attempts, drain, unreachable, ...agent }: A
   return `${since(unreachable.sinceMs)}: unless it reconnects, it will be removed at ${formatTime(unreachable.untilMs, true)}${affected}.`;
 }
 
+export function getGoneAction(agentId: string): ActionProps {
+  const name = getAgentName(agentId);
+  const run = async () => {
+    const { services } = await sendRequest('cluster.gone', { agentId });
+    return `${name} is marked as gone.${services ? ` Affected services: ${services.join(', ')}.` : ''}`;
+  };
+  const confirm = `${name} can never register again. All its tasks count as lost, and are requeued if they allow it.`;
+  return { label: 'Mark as gone', kind: 'danger', confirm, run };
+}
+
 function DrainControls({ agent }: { agent: AgentRow }): VNode {
   const { agentId, state, drain, attempts, launchProblems } = agent;
   const [within, setWithin] = useState('');
@@ -128,7 +138,6 @@ function DrainControls({ agent }: { agent: AgentRow }): VNode {
   const run = (name: 'drain' | 'undrain', more?: { withinSeconds?: number }) => async () => {
     await sendRequest(`cluster.${name}`, { agentId, ...more });
   };
-  const markGone = async () => void (await sendRequest('cluster.gone', { agentId }));
   const evictsTasks = withinSeconds !== undefined && attempts > 0;
   const hasTasks = attempts > 0;
   const option = evictsTasks ? ` --within ${within}s` : '';
@@ -149,11 +158,7 @@ function DrainControls({ agent }: { agent: AgentRow }): VNode {
           subject=${within} confirm=${evictsTasks ? `Up to ${pluralize(attempts, 'task')} will be killed and requeued.` : undefined}
         />`
       }
-      ${
-        state === 'unreachable' &&
-        html`<${Action} key="gone" label="Mark as gone" kind="danger" run=${markGone} denied=${denyUnlessOperator()}
-          confirm=${`It can never register again, and its ${pluralize(attempts, 'task')} will be lost.`} />`
-      }
+      ${state === 'unreachable' && html`<${Action} key="gone" ...${getGoneAction(agentId)} denied=${denyUnlessOperator()} />`}
     </div>
     <div class="pad"><${Command} text=${`mesozoo agent ${command}`} /></div>`;
 }

@@ -4,11 +4,12 @@
  */
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { type Embedder, reconnectEvent } from '../../live/embedder.ts';
 import { livePath } from '../../model/relay-protocol.ts';
 import { html } from '../../ui/html.ts';
-import { connectionEpoch, getConnectedHost, getSocketTarget } from '../api/connection.ts';
-import { currentUser, hasPermission } from '../api/permissions.ts';
+import { connectionEpoch, getConnectedHost, getSocketTarget, session } from '../api/connection.ts';
+import { currentUser, hasPermission, leaderlessSinceMs } from '../api/permissions.ts';
 import { buildHref, navigate, route } from '../navigation/route.ts';
 
 const embedder: Embedder = {
@@ -21,11 +22,18 @@ const embedder: Embedder = {
 };
 
 export function Charts(): VNode {
-  if (hasPermission('operate')) return html`<${Frame} />`;
-  if (currentUser.value === undefined) return html`<p class="panel empty">Loading …</p>`;
-  return html`<p class="panel empty">
-    Only operators may view the statecharts, because they reveal the tasks of all users.
-  </p>`;
+  // Charts that are open stay open in an outage.
+  const isConfirmed = useRef(false);
+  const isLeaderless = leaderlessSinceMs.value !== undefined;
+  isConfirmed.current ||=
+    session.value?.owner === LOCAL_USER || (currentUser.value !== undefined && !isLeaderless);
+  if (isConfirmed.current && hasPermission('operate')) return html`<${Frame} />`;
+  const text = isConfirmed.current
+    ? 'Only operators may view the statecharts, because they reveal the tasks of all users.'
+    : isLeaderless
+      ? 'The statecharts will open once a leading master has confirmed that you are an operator.'
+      : 'Loading …';
+  return html`<p class="panel empty">${text}</p>`;
 }
 
 function Frame(): VNode {

@@ -67,7 +67,7 @@ function toRow(volume: VolumeView, problems: readonly Problem[]): ListRow {
     cells: html`<td><b>${name}</b></td>
       <td><${State} of=${state} /></td>
       <td data-label="Usage">${volume.state === 'lost' ? '–' : formatVolumeUsage(volume)}</td>
-      <td class="wraps" data-label="Agent"><a data-row href=${buildHref('agents', agentId)}>${getAgentName(agentId)}</a> <small class="wide-only">on ${hostname}</small></td>
+      <td class="wraps" data-label="Agent"><a data-row href=${buildHref('agents', agentId)}>${getAgentName(agentId)}</a> <small>on ${hostname}</small></td>
       <td class="optional">${links.length > 0 ? links : '–'}</td>
       <td class="optional">${owner}</td>`,
   };

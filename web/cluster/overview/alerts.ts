@@ -43,6 +43,7 @@ function findAction({ code, object, tasks = [], agentId }: Problem): Alert['acti
   if (agentId) return ['View agent', buildHref('agents', agentId)];
   if (code === 'TASK_UNSCHEDULABLE' && kind === 'cluster')
     return ['View agents', buildHref('agents')];
+  if (code.startsWith('INGRESS_')) return ['View domains', buildHref('domains')];
   if (kind === 'service') return ['View service', buildHref('services', name)];
   if (kind === 'task') return ['View task', buildHref('task', name)];
   if (kind === 'framework') return ['Details', buildHref('frameworks', name)];

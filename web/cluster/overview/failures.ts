@@ -9,14 +9,16 @@ import { type Alert, getTaskRows } from './alerts.ts';
 export const RECENT_FAILURES_QUERY = 'state:failed since:1h';
 const NAMES_MAX = 3;
 
-/** Groups the latest failures by name. `lists` has the master's list for each name, to replace it. */
+/** Groups the latest failures by owner and name. `lists` has the master's list for each, to replace it. */
 export async function loadFailureAlerts(
   latest: SearchReply,
   lists: Map<string, string | undefined>,
 ): Promise<readonly Alert[]> {
   const count = (rows: readonly TaskRow[]) =>
     rows.reduce((sum, { array }) => sum + (array?.found ?? 1), 0);
-  const groups = [...Map.groupBy(getTaskRows(latest), ({ name }) => name).values()]
+  const groups = [
+    ...Map.groupBy(getTaskRows(latest), ({ owner, name }) => `${owner} ${name}`).values(),
+  ]
     .sort((a, b) => count(b) - count(a))
     .slice(0, NAMES_MAX);
   const named = await Promise.all(groups.map((rows) => describeGroup(rows, lists)));
@@ -28,12 +30,12 @@ export async function loadFailureAlerts(
 }
 
 async function describeGroup(rows: readonly TaskRow[], lists: Map<string, string | undefined>) {
-  const { name, owner, role } = rows[0]!;
-  const q = `${RECENT_FAILURES_QUERY} name:${name}`;
+  const { name, owner } = rows[0]!;
+  const q = `${RECENT_FAILURES_QUERY} owner:${owner} name:${name}`;
   const open = rows.filter(({ array }) => array).map(({ taskId }) => taskId);
   const request = { search: q, open, sort: 'ended', limit: 2, renew: true } as const;
-  const reply = await sendRequest('task.search', { ...request, listId: lists.get(name) });
-  lists.set(name, reply.listId);
+  const reply = await sendRequest('task.search', { ...request, listId: lists.get(q) });
+  lists.set(q, reply.listId);
   const { found } = reply;
   // An array's row is followed by that of an element.
   const last = getTaskRows(reply).find(({ array }) => !array) ?? rows[0]!;
@@ -44,7 +46,7 @@ async function describeGroup(rows: readonly TaskRow[], lists: Map<string, string
     title: isOne
       ? `Task ${formatTaskLabel(last)} failed`
       : `${name}: ${pluralize(found, 'task')} failed in the last hour`,
-    text: `Owner ${owner}, role ${role}${status}.`,
+    text: `Owner ${owner}${isOne ? `, role ${last.role}` : ''}${status}.`,
     sinceMs: last.endedAtMs,
     action: isOne
       ? ['View task', buildHref('task', last.taskId)]

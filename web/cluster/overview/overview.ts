@@ -1,7 +1,7 @@
 /** The Overview: summary counters, problems, the user's tasks, role shares, agents and metrics. */
 
 import type { VNode } from 'preact';
-import { useRef } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import type { Amounts, RoleView } from '../../../protocol/cluster/role-api.ts';
 import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { html } from '../../ui/html.ts';
@@ -97,7 +97,9 @@ interface AlertsProps {
 }
 
 function Alerts({ title, name, alerts, result }: AlertsProps): VNode {
+  const [outcome, setOutcome] = useState<string>();
   return html`<${Panel} title=${title} class=${`alerts ${name}`} result=${result}>
+    <div role="status">${outcome && html`<p class="pad"><b>${outcome}</b></p>`}</div>
     ${alerts.length === 0 && result.value && html`<p class="pad status-summary"><${StatusIcon} kind="done" /><span>No problems.</span></p>`}
     <ol>
       ${alerts.map(
@@ -109,12 +111,12 @@ function Alerts({ title, name, alerts, result }: AlertsProps): VNode {
           sinceMs,
           problem,
           action,
-        }) => html`<li key=${note ?? title}>
+        }) => html`<li key=${problem ? [problem.code, problem.object, problem.agentId, problem.owner].join() : action?.[1]}>
           <${StatusIcon} kind=${severity} label=${severity === 'fail' ? 'Critical' : 'Warning'} />
           <div><h3>${title}</h3>${text && html`<${Prose} text=${text} />`}${note && html`<small>${note}</small>`}</div>
           <small>${sinceMs && html`<${Since} atMs=${sinceMs} />`}</small>
           <div class="buttons">
-            ${problem && html`<${Remedies} problem=${problem} />`}
+            ${problem && html`<${Remedies} problem=${problem} report=${setOutcome} />`}
             ${action && html`<a class="button" data-row href=${action[1]}>${action[0]}</a>`}
           </div>
         </li>`,
@@ -160,7 +162,7 @@ function Shares({ result, total }: { result: RequestState<RolesState>; total: Am
   );
   const note =
     roles.length > ROLES_SHOWN && `busiest ${ROLES_SHOWN} of ${formatNumber(roles.length)}`;
-  return html`<${Panel} title="Roles" note=${note} result=${result} side=${html`<a class="link" href="#/roles">Edit</a>`}>
+  return html`<${Panel} title="Roles" note=${note} result=${result} side=${html`<a class="link" href="#/roles">All roles</a>`}>
     ${policy && roles.length === 0 && html`<p class="empty">No roles are configured or in use.</p>`}
     ${
       roles.length > 0 &&

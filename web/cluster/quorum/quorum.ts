@@ -22,6 +22,10 @@ import { formatSilentServers } from './silent-servers.ts';
 const stateLabels: Readonly<Record<string, readonly [icon: string, label: string]>> = {
   leading: ['run', 'Leader'],
   following: ['run', 'Follower'],
+  preVoting: ['warn', 'Seeking a majority'],
+  preparing: ['warn', 'Seeking a majority'],
+  leaderless: ['warn', 'No leader'],
+  catchingUp: ['wait', 'Catching up'],
   observing: ['run', 'Observer'],
   'elected.leading.serving': ['run', 'Leader'],
   'elected.leading.silenced': ['warn', 'Leader without a quorum'],
@@ -41,15 +45,17 @@ export function Quorum(): VNode {
 }
 
 function Coords({ result }: { result: RequestState<QuorumView> }): VNode {
-  const { coords = [] } = result.value ?? {};
+  const { coords = [], writesPausedSinceMs } = result.value ?? {};
   const newest = Math.max(0, ...coords.map(({ report }) => report?.decidedUpTo ?? 0));
   const renderCoord = (coord: CoordView) => {
     const { name, actor, report, isVoter } = coord;
     const behind = report && newest - report.decidedUpTo;
     const progress = report && `Ballot ${report.ballot}, zxid 0x${report.zxid.toString(16)}`;
+    // Between its attempts to be elected, a coord is in the state `following`.
+    const role = writesPausedSinceMs && report?.role === 'following' ? 'leaderless' : report?.role;
     return html`<tr key=${actor}>
       <td><b>${name}</b>${!isVoter && html` <small>non-voting</small>`}<small class="address wide-only">${report?.clientAddress}</small></td>
-      ${renderCells(coord, report?.role)}
+      ${renderCells(coord, role)}
       <td class="right wide-only" title=${progress}>${behind ? html`<small>${formatNumber(behind)} behind</small> ` : ''}${report ? formatNumber(report.decidedUpTo) : '–'}</td>
       <td class="right"><${ChartLink} of=${[actor]} /></td>
     </tr>`;

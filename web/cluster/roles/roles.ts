@@ -70,7 +70,7 @@ export function Roles(): VNode {
     <${Share} role=${role} total=${total} policy=${policy} />
     <${Counts} role=${role} />
     ${(Object.keys(settingTitles) as Setting[]).map((setting) => html`<${Field} role=${role} setting=${setting} edits=${edits} onEdit=${edit} />`)}
-    ${mayEdit && html`<td class="remove"><button class="link" aria-label=${`Remove ${role.role}`} onClick=${() => setRemoving(role.role)}>Remove</button></td>`}
+    ${mayEdit && html`<td class="remove">${role.isSet && html`<button class="link" aria-label=${`Remove ${role.role}`} onClick=${() => setRemoving(role.role)}>Remove</button>`}</td>`}
   </tr>`;
   return html`<${Policy} current=${policy} selected=${edits.policy ?? policy} choose=${choosePolicy} />
     <div class="roles">

@@ -11,7 +11,7 @@ import { buildHref, navigate } from '../navigation/route.ts';
 import { findNamedArrays } from '../tasks/list/use-list.ts';
 import { formatTaskName } from '../tasks/states.ts';
 import { Dialog, dialog } from './dialogs.ts';
-import { navigation } from './views.ts';
+import { listTabs } from './views.ts';
 
 const RESULTS_PER_KIND_MAX = 4;
 
@@ -65,9 +65,9 @@ export function GoTo(): VNode {
 /** Always returns at least one destination. */
 function useDestinations(text: string): readonly Destination[] {
   const has = (name: string) => name.toLowerCase().includes(text.toLowerCase());
-  const views = [...navigation, ['submit', 'Submit'] as const]
-    .filter(([, title]) => has(title))
-    .map(([name, title]) => ({ kind: 'view', name: title, href: buildHref(name) }));
+  const views = [...listTabs(), { name: 'submit', title: 'Submit' }]
+    .filter(({ title }) => has(title))
+    .map(({ name, title }) => ({ kind: 'view', name: title, href: buildHref(name) }));
   const unlessEmpty = (body: object) => (text === '' ? undefined : body);
   const once = { everyMs: 0 };
   const findTasks = async () => {

@@ -8,6 +8,7 @@ import { leaderlessSinceMs } from '../api/permissions.ts';
 import { quorum, quorumError } from '../api/quorum.ts';
 import { pageOutdatedSinceMs } from '../api/use-request.ts';
 import { Clock, nowMs } from '../components/time.ts';
+import { route } from '../navigation/route.ts';
 import { formatSilentServers } from '../quorum/silent-servers.ts';
 
 /** An ordinary election ends sooner, and needs no banner. */
@@ -59,7 +60,9 @@ export function OutageBanner(): VNode {
     ${
       isLost
         ? html`<${Retry} atMs=${connection.retryAtMs} /><button class="link" onClick=${connect}>Retry now</button>`
-        : hasOutage.value && html`<a class="link" href="#/quorum">Details</a>`
+        : hasOutage.value &&
+          route.value.view !== 'quorum' &&
+          html`<a class="link" href="#/quorum">Details</a>`
     }
   </div>`;
 }

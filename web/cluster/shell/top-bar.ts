@@ -9,7 +9,7 @@ import { Since } from '../components/time.ts';
 import { buildHref, navigate, route } from '../navigation/route.ts';
 import { dialog } from './dialogs.ts';
 import { hasOutage } from './outage-banner.ts';
-import { navigation } from './views.ts';
+import { listTabs } from './views.ts';
 
 const connectionLabels = {
   connecting: 'Connecting',
@@ -22,21 +22,21 @@ export function TopBar(): VNode {
   const { view } = route.value;
   const { state } = connectionState.value;
   const current = state === 'unauthenticated' ? undefined : session.value;
-  const [shown = ''] =
-    navigation.find(([name, , ...others]) => [name, ...others].includes(view)) ?? [];
+  const tabs = listTabs();
+  const shown = tabs.find(({ name }) => name === (view === 'task' ? 'tasks' : view))?.name ?? '';
   const choose = ({ target }: Event) => navigate(buildHref((target as HTMLSelectElement).value));
   return html`<header class="top">
     <a class="brand" aria-label="mesozoo" href="#/overview"><img src="/web/icon.svg" alt="" width="20" height="20" /><span>mesozoo</span></a>
     ${current && html`<span class="cluster">${current.cluster}</span>`}
     <nav aria-label="Views">
-      ${navigation.map(
-        ([name, title]) =>
+      ${tabs.map(
+        ({ name, title }) =>
           html`<a href=${buildHref(name)} aria-current=${name === shown ? 'page' : undefined}>${title}</a>`,
       )}
     </nav>
     <select class="field views" aria-label="View" value=${shown} onChange=${choose}>
       <option value="" hidden>Go to …</option>
-      ${navigation.map(([name, title]) => html`<option value=${name}>${title}</option>`)}
+      ${tabs.map(({ name, title }) => html`<option value=${name}>${title}</option>`)}
     </select>
     <span class="space"></span>
     <button class="goto" onClick=${() => dialog.show('goTo')}>

@@ -1,6 +1,7 @@
 /** The table of views, keyed by the first segment of the route. */
 import type { VNode } from 'preact';
 import { Agents } from '../agents/agents.ts';
+import { hasPermission } from '../api/permissions.ts';
 import { Charts } from '../charts/charts.ts';
 import { Frameworks } from '../frameworks/frameworks.ts';
 import { Domains } from '../lists/domains.ts';
@@ -22,11 +23,10 @@ export interface ViewRow {
   readonly View: () => VNode;
 }
 
-export const views: readonly ViewRow[] = [
-  { name: 'tasks', title: 'Tasks', View: Tasks },
-  { name: 'task', title: 'Task', View: Task },
-  { name: 'submit', title: 'Submit', View: Submit },
+/** The entries of the top bar, in order. */
+const tabs: readonly ViewRow[] = [
   { name: 'overview', title: 'Overview', View: OverviewPage },
+  { name: 'tasks', title: 'Tasks', View: Tasks },
   { name: 'services', title: 'Services', View: Services },
   { name: 'schedules', title: 'Schedules', View: Schedules },
   { name: 'volumes', title: 'Volumes', View: Volumes },
@@ -39,19 +39,13 @@ export const views: readonly ViewRow[] = [
   { name: 'charts', title: 'Statecharts', View: Charts },
 ];
 
-/** Entries of the top bar: view name, title, and other views that highlight the entry. */
-export const navigation: readonly (readonly [name: string, title: string, ...others: string[]])[] =
-  [
-    ['overview', 'Overview'],
-    ['tasks', 'Tasks', 'task'],
-    ['services', 'Services'],
-    ['schedules', 'Schedules'],
-    ['volumes', 'Volumes'],
-    ['domains', 'Domains'],
-    ['agents', 'Agents'],
-    ['roles', 'Roles'],
-    ['frameworks', 'Frameworks'],
-    ['quorum', 'Quorum'],
-    ['znodes', 'Znodes'],
-    ['charts', 'Statecharts'],
-  ];
+export const views: readonly ViewRow[] = [
+  ...tabs,
+  { name: 'task', title: 'Task', View: Task },
+  { name: 'submit', title: 'Submit', View: Submit },
+];
+
+/** Leaves out the statecharts for a user who would be refused. */
+export function listTabs(): readonly ViewRow[] {
+  return tabs.filter(({ name }) => name !== 'charts' || hasPermission('operate'));
+}

@@ -30,7 +30,7 @@ export function ChartPanel({ sessionId }: { sessionId: string }): VNode {
       tabindex="0"
     >
       <header class=${`panel-head tone-${getTone(stateText, step?.status ?? 'active')}`}>
-        <span class="panel-kind">${actor?.kind ?? ''}</span>
+        <span class="panel-kind">${actor && title === actor.name ? actor.kind : ''}</span>
         <h2 class="panel-title">${title}</h2>
         ${!ended && isLeading(stateText) && html`<span class="badge">leader</span>`}
         <span class="panel-state" aria-live="polite">

@@ -12,7 +12,13 @@ import { sendRequest } from '../../api/connection.ts';
 import { usePolling } from '../../api/use-request.ts';
 import { ButtonGroup } from '../../components/button-group.ts';
 import { DownloadButton } from '../../components/download-button.ts';
-import { formatBytes, formatNumber, formatPercent, pluralize } from '../../components/format.ts';
+import {
+  formatBytes,
+  formatMessage,
+  formatNumber,
+  formatPercent,
+  pluralize,
+} from '../../components/format.ts';
 import { Panel } from '../../components/panel.ts';
 import { route, setQuery } from '../../navigation/route.ts';
 import { toSentence } from '../explanation.ts';
@@ -112,7 +118,7 @@ export function Output({ task, rank }: { task: TaskView; rank: number }): VNode 
   return html`<${Panel} title="Output" class="output" side=${side}>
     <${Text} key=${`${which} ${stream}`} read=${read} source=${source} hasEnded=${hasEnded} find=${find} emptyText=${emptyText} />
     <footer>
-      <span>${hasEnded ? `Attempt ${attempt} has ended.` : 'Following live output.'}</span>
+      <span>${hasEnded ? `Attempt ${attempt} has ended.` : task.state === 'TASK_UNREACHABLE' ? 'Waiting for its agent.' : 'Following live output.'}</span>
       <code>${hasEnded ? command : command.replace(/--try \d+/, '--follow')}</code>
     </footer>
   <//>`;
@@ -210,7 +216,7 @@ function Text({ read, source, hasEnded, find, emptyText }: TextProps): VNode {
           ${link('Show later', () => move(outputWindow.showLater(), anchorTo(blocks.at(-2)?.offset)))}
           ${link('Go to end', toEnd)}</p>`
       }
-      ${error !== undefined && (size === 0 || !error.isTransient) && html`<p class="more">${toSentence(error.message)}</p>`}
+      ${error !== undefined && (size === 0 || !error.isTransient) && html`<p class="more">${toSentence(formatMessage(error.message))}</p>`}
       ${value !== undefined && error === undefined && size === 0 && html`<p class="more">${emptyText}</p>`}
     </div>`;
 }

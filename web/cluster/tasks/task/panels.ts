@@ -132,7 +132,7 @@ export function ResourceUsage({ task }: Props): VNode {
       requested && usage !== undefined
         ? formatPart(name, usage, requested)
         : requested
-          ? formatAmount(name, requested)
+          ? `${formatAmount(name, requested)}${attempt ? ' allocated; usage not measured' : ''}`
           : 'default share of the host, no limit';
     return html`<dt>${title}</dt><dd>${requested !== undefined && requested > 0 && usage !== undefined && html`<${Meter} ratio=${usage / requested} />`}${text}</dd>`;
   };

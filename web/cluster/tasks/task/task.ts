@@ -12,7 +12,6 @@ import {
 } from '../../../../protocol/tasks/text/abbreviate.ts';
 import { formatFailure } from '../../../../protocol/tasks/text/format-result.ts';
 import { type Content, html } from '../../../ui/html.ts';
-import type { ApiError } from '../../api/api-error.ts';
 import { sendRequest } from '../../api/connection.ts';
 import { usePolling } from '../../api/use-request.ts';
 import { Panel } from '../../components/panel.ts';
@@ -57,20 +56,16 @@ async function load(taskId: string): Promise<TaskDetails> {
 export function Task(): VNode {
   const { id } = route.value;
   const [hasEnded, setEnded] = useState(false);
-  const { value, error } = usePolling(id, () => load(id), { everyMs: hasEnded ? 0 : 1_000 });
+  const result = usePolling(id, () => load(id), { everyMs: hasEnded ? 0 : 1_000 });
+  const { value, error } = result;
   useEffect(() => setEnded(value !== undefined && isFinal(value.task.state)), [value]);
-  return value === undefined
-    ? html`<${MissingTask} id=${id} error=${error} />`
-    : html`<${LoadedTask} ...${value} />`;
-}
-
-function MissingTask({ id, error }: { id: string; error: ApiError | undefined }): VNode {
-  return html`<section class="panel">${
-    error === undefined
-      ? html`<p class="empty loading">Loading …</p>`
-      : html`<p class="empty">${error.code === 'BAD_REQUEST' ? `Task ${id} does not exist.` : toSentence(error.message)}${' '}
-            <a href=${buildHref('tasks', '', { q: id })}>Search for it</a></p>`
-  }</section>`;
+  if (value !== undefined) return html`<${LoadedTask} ...${value} />`;
+  if (error === undefined || error.isTransient)
+    return html`<${Panel} title=${`Task ${id}`} result=${result} />`;
+  return html`<p class="panel empty">
+    ${error.code === 'BAD_REQUEST' ? `Task ${id} does not exist.` : toSentence(error.message)}${' '}
+    <a href=${buildHref('tasks', '', { q: id })}>Search for it</a>
+  </p>`;
 }
 
 function LoadedTask({ task, explanation, retriedAs }: TaskDetails): VNode {
