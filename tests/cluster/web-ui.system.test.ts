@@ -87,7 +87,6 @@ describe('the web UI', () => {
   describe('actions', () => actionCases(() => fixture));
   describe('services', () => serviceCases(() => fixture));
   outageCases(() => fixture);
-  describe('remedies', () => remedyCases(() => fixture));
 
   test('the inspector shows a master failover', { timeout: 180_000 }, async () => {
     const page = await browser.newPage();
@@ -108,6 +107,8 @@ describe('the web UI', () => {
     await page.close();
   });
 
+  // After the inspector's case, which would also list the masters that these cases kill.
+  describe('remedies', () => remedyCases(() => fixture));
   failoverCase(() => fixture);
 });
 

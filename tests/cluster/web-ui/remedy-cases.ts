@@ -3,14 +3,15 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { AgentReplies } from '#protocol/cluster/agent-api.ts';
 import type { AgentRow } from '#protocol/cluster/overview-api.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { SearchReply } from '#protocol/tasks/task-search.ts';
 import { getProgramArgs } from '#runtime/process/programs.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
-import { longTimeout } from '../harness.ts';
+import { isListening } from '../../support/nats-server.ts';
+import { longTimeout, pause } from '../harness.ts';
 import { Publisher } from '../publisher.ts';
 import { type Fixture, testOptions } from './fixture.ts';
 
@@ -53,6 +54,10 @@ export function remedyCases(fixture: () => Fixture): void {
     );
     await expect.poll(listAgentStates, longTimeout).toEqual(['first active', 'spare active']);
   }
+  // An earlier case may have killed the master that serves the pages.
+  beforeAll(async () => {
+    while (!(await isListening(fixture().cluster.httpPorts.masters[0]!))) await pause(50);
+  }, testOptions.timeout);
   afterAll(async () => {
     if (spare === undefined) return;
     await Promise.all([once(spare, 'exit'), spare.kill('SIGTERM'), spare.kill('SIGCONT')]);
@@ -167,13 +172,13 @@ export function remedyCases(fixture: () => Fixture): void {
     const standby = leader === 'master-1' ? 'master-2' : 'master-1';
     await cluster.kill(standby);
     await waitForCandidates(1);
-    let isListening = false;
-    const publishing = publisher.publishWhile(() => !isListening);
+    let hasStandby = false;
+    const publishing = publisher.publishWhile(() => !hasStandby);
     cluster.start(standby);
     await waitForCandidates(2);
     // It listens only after a few reads, which take fewer round trips than a task.
     await waitForCount(`id:${await submit({ name: 'sound', command: 'true' })} state:finished`, 1);
-    isListening = true;
+    hasStandby = true;
     await publishing;
     const handled = publisher.published;
     await waitForCount('name:repeated state:finished', handled);
