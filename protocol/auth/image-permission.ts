@@ -24,5 +24,5 @@ export function formatImageDenial(owner: string): string {
 }
 
 export function formatImageRefusal(owner: string): string {
-  return `permission denied: ${formatImageDenial(owner)}. No grant is needed for Apptainer (see docs/guides/apptainer.md) or rootless Podman inside an ordinary task, for --sandbox, or on an agent or cluster that runs as your own account`;
+  return `permission denied: ${formatImageDenial(owner)}. No grant is needed for Apptainer (see docs/tasks/apptainer.md) or rootless Podman inside an ordinary task, for --sandbox, or on an agent or cluster that runs as your own account`;
 }

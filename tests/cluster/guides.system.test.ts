@@ -48,12 +48,8 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-/** Appends its reference page to the NATS guide, because that has further examples. */
-function readGuide(name: string): string {
-  const text = readFileSync(join(root, 'docs', 'guides', name), 'utf8');
-  if (name === 'publish-tasks.md')
-    return text + readFileSync(join(root, 'docs/reference/tasks/nats.md'), 'utf8');
-  return text;
+function readGuide(path: string): string {
+  return readFileSync(join(root, path), 'utf8');
 }
 
 function extractCodeBlocks(text: string, language: string): string[] {
@@ -118,7 +114,7 @@ async function watchSubscriptions(onSubscribed: () => void): Promise<string> {
 
 describe('publish tasks', () => {
   it('with the nats command line', async () => {
-    const text = readGuide('publish-tasks.md');
+    const text = readGuide('docs/tasks/nats.md');
     // The nats CLI would expand `{{.ID}}` in the user's command as a template.
     expect(text).not.toMatch(/nats (req|pub)( --raw)? mz\.task\.submit/);
     const bin = join(directory, 'bin-');
@@ -175,7 +171,7 @@ kill() {
   }, 180_000);
 
   it('from JavaScript', async () => {
-    const text = readGuide('publish-tasks-javascript.md');
+    const text = readGuide('docs/tasks/javascript.md');
     // The clone has the same code under another name.
     const code = extractCodeBlocks(text, 'js')
       .join('\n')
@@ -187,26 +183,32 @@ kill() {
 });
 
 it("the first commands of the guide to Mesos' API work as written", async () => {
-  const [commands] = extractCodeBlocks(readGuide('mesos-api.md'), '');
+  const [commands] = extractCodeBlocks(readGuide('docs/guides/mesos-api.md'), '');
   const script = commands!.replaceAll(':5050', `:${cluster.httpPorts.masters[0]}`);
   const { lines } = await run('sh', ['-c', script]);
   expect(lines.join()).toMatch(/"slaves":.*"get_agents":/);
 });
 
-describe.each(['publish-tasks.md', 'publish-tasks-go.md'])('%s', (name) => {
-  it('uses only existing subjects', () => {
-    const patterns = subjectTable.map(({ pattern }) => pattern.split('.'));
-    const subjects = [
-      ...readGuide(name).matchAll(/\bmz\.((?:task|znode|session)\.[a-z.]*[a-z])/g),
-    ].map(([, subject]) => subject!.split('.'));
-    expect(subjects.length).toBeGreaterThan(10);
-    for (const subject of subjects)
-      expect(
-        patterns.some((pattern) => subject.every((token, index) => pattern[index] === token)),
-        subject.join('.'),
-      ).toBe(true);
-  });
-});
+describe.each([['docs/tasks/nats.md', 'docs/tasks/results.md'], ['docs/tasks/go.md']])(
+  '%s',
+  (...paths) => {
+    it('uses only existing subjects', () => {
+      const patterns = subjectTable.map(({ pattern }) => pattern.split('.'));
+      const subjects = [
+        ...paths
+          .map(readGuide)
+          .join('')
+          .matchAll(/\bmz\.((?:task|znode|session)\.[a-z.]*[a-z])/g),
+      ].map(([, subject]) => subject!.split('.'));
+      expect(subjects.length).toBeGreaterThan(10);
+      for (const subject of subjects)
+        expect(
+          patterns.some((pattern) => subject.every((token, index) => pattern[index] === token)),
+          subject.join('.'),
+        ).toBe(true);
+    });
+  },
+);
 
 /**
  * Returns the text between the bracket at `from` and its closing bracket, without nested brackets.
@@ -223,22 +225,23 @@ function extractBracketContent(text: string, from: number): string {
   throw new Error(`a bracket is not closed: ${text.slice(from, from + 40)}`);
 }
 
-describe.each([
-  ['publish-tasks-go.md', 'go', /"mz\.task\.(\w+)", object\{/g, /"(\w+)":/g],
-] as const)('%s', (name, language, call, field) => {
-  it('uses only existing request fields, except in the error example', () => {
-    const code = extractCodeBlocks(readGuide(name), language).join('\n');
-    const unknown: string[] = [];
-    let count = 0;
-    for (const match of code.matchAll(call)) {
-      const shape = taskRequests[match[1] as TaskRequestName].shape;
-      const bracket = match.index + match[0].length - 1;
-      for (const [, key] of extractBracketContent(code, bracket).matchAll(field)) {
-        count += 1;
-        if (!Object.hasOwn(shape, key!)) unknown.push(`${match[1]}: ${key}`);
+describe.each([['docs/tasks/go.md', 'go', /"mz\.task\.(\w+)", object\{/g, /"(\w+)":/g]] as const)(
+  '%s',
+  (name, language, call, field) => {
+    it('uses only existing request fields, except in the error example', () => {
+      const code = extractCodeBlocks(readGuide(name), language).join('\n');
+      const unknown: string[] = [];
+      let count = 0;
+      for (const match of code.matchAll(call)) {
+        const shape = taskRequests[match[1] as TaskRequestName].shape;
+        const bracket = match.index + match[0].length - 1;
+        for (const [, key] of extractBracketContent(code, bracket).matchAll(field)) {
+          count += 1;
+          if (!Object.hasOwn(shape, key!)) unknown.push(`${match[1]}: ${key}`);
+        }
       }
-    }
-    expect(count).toBeGreaterThan(10);
-    expect(unknown).toEqual(['submit: comand']);
-  });
-});
+      expect(count).toBeGreaterThan(10);
+      expect(unknown).toEqual(['submit: comand']);
+    });
+  },
+);

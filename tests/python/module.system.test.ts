@@ -99,10 +99,10 @@ except mesozoo.MesozooError as error: print(error)`;
   expect(await python(['-c', code])).toMatch(/^PAYLOAD_TOO_LARGE: .* but NATS takes 65536/);
 });
 
-it.each(['python-functions.md', 'publish-tasks-python.md'])(
+it.each(['python-functions.md', 'python.md'])(
   'the examples of %s print the documented output',
   async (name) => {
-    const guide = readFileSync(join(root, 'docs/guides', name), 'utf8');
+    const guide = readFileSync(join(root, 'docs/tasks', name), 'utf8');
     const examples = [...guide.matchAll(/^```python\n([^`]*)```\s*```text\n([^`]*)```/gm)];
     expect(examples.length).toBeGreaterThan(2);
     const program = examples.map(([, code]) => code).join('\n');

@@ -6,7 +6,7 @@ import { MultiUserCluster, request } from './multi-user-cluster.ts';
 
 const image = { image: 'app' };
 const grant = { to: 'ada', right: 'docker' };
-const REFUSAL = /"mesozoo grant ada docker".*guides\/apptainer\.md.*your own account/;
+const REFUSAL = /"mesozoo grant ada docker".*tasks\/apptainer\.md.*your own account/;
 
 function start(account = { name: 'root', uid: 0 }): MultiUserCluster {
   const users = new MultiUserCluster({ agent: { account, attributes: { docker: 'yes' } } });

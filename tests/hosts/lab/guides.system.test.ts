@@ -22,8 +22,8 @@ beforeAll(async () => {
 }, timeout);
 afterAll(() => lab?.close(), timeout);
 
-function readGuide(name: string) {
-  const text = readFileSync(new URL(`../../../docs/guides/${name}.md`, import.meta.url), 'utf8');
+function readGuide(path: string) {
+  const text = readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
   const steps = listGuideSteps(text);
   /** Runs the next commands, up to the one that contains `last`, and returns its stdout. */
   async function followThrough(last: string, host = head, account: Account = 'root') {
@@ -40,7 +40,7 @@ function readGuide(name: string) {
 }
 
 describe('Set up a lab', { timeout }, () => {
-  const { steps, followThrough } = readGuide('set-up-a-lab');
+  const { steps, followThrough } = readGuide('docs/guides/set-up-a-lab.md');
 
   test("bare hosts run a colleague's job, within the limits", async () => {
     await gpu1.runOk(`${await followThrough('host invite')} --at-boot`);
@@ -63,7 +63,7 @@ describe('Set up a lab', { timeout }, () => {
 });
 
 describe('ssh into a job', { timeout }, () => {
-  const { steps, files, followThrough } = readGuide('ssh-into-a-job');
+  const { steps, files, followThrough } = readGuide('docs/tasks/ssh.md');
   const [proxy, config, laptopConfig] = files.map(quote);
   const runAsAda = (script: string) => head.runOk(script, 'ada');
 
@@ -112,7 +112,7 @@ describe('ssh into a job', { timeout }, () => {
 });
 
 describe('Images on a shared cluster', { timeout }, () => {
-  const { steps, files, followThrough } = readGuide('apptainer');
+  const { steps, files, followThrough } = readGuide('docs/tasks/apptainer.md');
   const [batchScript, program] = files.map(quote);
   const runAsAda = (script: string) => head.runOk(script, 'ada');
   const awaitFile = (name: string, pattern: RegExp) =>
@@ -149,7 +149,7 @@ describe('Images on a shared cluster', { timeout }, () => {
   test('a colleague without the grant is sent to the guide', async () => {
     await followThrough('grant');
     const { all } = await head.run('mesozoo submit -d --image busybox -- true', 'ada');
-    expect(all).toMatch(/permission denied.*docs\/guides\/apptainer\.md/);
+    expect(all).toMatch(/permission denied.*docs\/tasks\/apptainer\.md/);
   });
 
   test('a job saves at its warning, resumes, and saves again when it is cancelled', async () => {
