@@ -1,5 +1,5 @@
 /**
- * Runs the commands of services.md and applications.md on a real cluster, in a copy of examples/services/.
+ * Runs the commands of deploying.md and applications.md on a real cluster, in a copy of examples/services/.
  * Only the two ports differ. In a guide's output, "…" matches any text, and alone any lines.
  */
 import { execFile } from 'node:child_process';
@@ -55,12 +55,12 @@ ${command}`;
 }
 
 test.each([
-  ['services.md', 'greeter.yaml', 20],
+  ['deploying.md', 'greeter.yaml', 20],
   ['applications.md', 'app.yaml', 5],
 ])(
   '%s quotes %s, and its commands print what it shows',
   async (page, example, stepsMin) => {
-    const guide = read(`docs/guides/${page}`);
+    const guide = read(`docs/services/${page}`);
     expect(guide).toContain(read(`examples/services/${example}`).replace(/^#.*\n/, ''));
     const steps = listGuideSteps(replacePorts(guide));
     expect(steps.length).toBeGreaterThan(stepsMin);

@@ -353,7 +353,7 @@ test('different names stay different', () => {
 
 test('the reference lists every key', () => {
   const reference = readFileSync(
-    new URL('../../../docs/reference/services/compose.md', import.meta.url),
+    new URL('../../../docs/services/compose.md', import.meta.url),
     'utf8',
   );
   const ignored = Object.values(ignoredKeys)

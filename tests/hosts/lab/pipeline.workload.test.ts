@@ -14,8 +14,8 @@ services:
   web: { command: sleep 9999, env: { TAG: '\${{ var.TAG }}' }, update: { minReadySeconds: 0 } }`;
 
 const readGuide = (name: string) =>
-  readFileSync(new URL(`../../../docs/guides/${name}.md`, import.meta.url), 'utf8');
-const [addUser, printLogin, deploy] = listGuideSteps(readGuide('deploy-from-a-pipeline'));
+  readFileSync(new URL(`../../../docs/${name}.md`, import.meta.url), 'utf8');
+const [addUser, printLogin, deploy] = listGuideSteps(readGuide('services/pipeline'));
 
 let lab: Lab;
 let head: LabHost;
@@ -47,7 +47,7 @@ test('a job deploys with the printed login', async () => {
 });
 
 test('the context of the command-line guide connects', async () => {
-  const [line] = /^\(eval .*context add.*$/m.exec(readGuide('command-line'))!;
+  const [line] = /^\(eval .*context add.*$/m.exec(readGuide('guides/command-line'))!;
   await head.runOk('mesozoo user add ada');
   const own = await head.runOk('mesozoo user login ada', 'ada');
   // The lab has no sshd, so the function prints what the command has printed on the host.

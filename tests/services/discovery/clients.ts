@@ -10,7 +10,7 @@ import { ensureCondaProgram } from '../../support/conda.ts';
 import { reservePort } from '../../support/nats-server.ts';
 import { discoveryClassPath } from '../../zookeeper/support/third-party-clients.ts';
 
-const GUIDE = join(import.meta.dirname, '../../../docs/guides/service-discovery.md');
+const GUIDE = join(import.meta.dirname, '../../../docs/services/discovery.md');
 const children: ChildProcess[] = [];
 
 export async function stopClients(): Promise<void> {

@@ -125,7 +125,7 @@ services:
   });
 
   test('of the guide runs as written, and its bad update rolls back by itself', async () => {
-    const guide = read('docs/guides/compose-files.md');
+    const guide = read('docs/services/compose.md');
     const compose = read('examples/compose/compose.yaml');
     expect(guide).toContain(compose);
     const cwd = host.write('guide', { 'compose.yaml': compose });
