@@ -16,7 +16,7 @@ services:
 const readGuide = (path: string) =>
   readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
 const [addUser, printLogin, deploy] = listGuideSteps(
-  readGuide('docs/guides/deploy-from-a-pipeline.md'),
+  readGuide('docs/services/pipeline.md'),
 );
 
 let lab: Lab;
