@@ -1,13 +1,12 @@
-/** Checks the framework guide and its reference against the API schemas and the example. */
+/** Checks the page on frameworks against the API schemas and the example. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { readEvent } from '#actors/framework/sdk/event-stream.ts';
 import { frameworkCall } from '#protocol/frameworks/framework-api.ts';
 
 const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
-const guide = read('docs/guides/frameworks.md');
-const reference = read('docs/reference/integrations/frameworks.md');
-const lines = [...reference.matchAll(/```json\n([\s\S]*?)```/g)].flatMap(([, text]) =>
+const guide = read('docs/integrations/frameworks.md');
+const lines = [...guide.matchAll(/```json\n([\s\S]*?)```/g)].flatMap(([, text]) =>
   text!.trim().split('\n'),
 );
 const messages = lines.map((line) => JSON.parse(line) as { type: string; sequence?: number });
@@ -36,6 +35,6 @@ describe('the documentation of frameworks', () => {
 
   test('links to existing files', () => {
     for (const [, path] of guide.matchAll(/\]\((\.\.\/\.\.\/[^)]+\.(?:ts|md))\)/g))
-      expect(read(`docs/guides/${path}`)).not.toBe('');
+      expect(read(`docs/integrations/${path}`)).not.toBe('');
   });
 });

@@ -8,7 +8,7 @@ import { recipeWorld } from '#actors/client/recipes/testing/recipe-world.ts';
 import * as sdk from '#runtime/framework.ts';
 
 const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
-const guide = read('docs/guides/recipes.md');
+const guide = read('docs/integrations/recipes.md');
 const examples = [
   ...guide.matchAll(/## ([^\n]+)\n\n```js\n([\s\S]*?)```\n\n```\n([\s\S]*?)```/g),
 ].map(([, title, code, output]) => ({ title: title!, code: code!, output: output! }));
@@ -17,7 +17,7 @@ const AsyncFunction = (async () => undefined).constructor as new (
   ...parts: string[]
 ) => (recipes: Recipes, zod: typeof z, out: object) => Promise<void>;
 
-describe('docs/guides/recipes.md', () => {
+describe('docs/integrations/recipes.md', () => {
   const { cluster, open } = recipeWorld();
   const program = open('guide');
   const recipes = createRecipes(program, program);
@@ -54,7 +54,7 @@ describe('docs/guides/recipes.md', () => {
     const [, names] = /import \{ ([^}]+) \} from 'mesozoo-client\/framework'/.exec(guide)!;
     for (const name of names!.split(', ')) expect(Object.keys(sdk)).toContain(name);
     for (const [, path] of guide.matchAll(/\]\((\.\.\/\.\.\/[^)]+\.(?:ts|md))\)/g))
-      expect(read(`docs/guides/${path}`)).not.toBe('');
+      expect(read(`docs/integrations/${path}`)).not.toBe('');
   });
 
   afterAll(() => {

@@ -1,4 +1,4 @@
-/** Checks the ZooKeeper security guide and its reference against what a coord parses and serves. */
+/** Checks the pages on ZooKeeper against what a coord parses and serves. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { adminCommandNames } from '#actors/coord/api/zookeeper/admin/commands.ts';
@@ -7,10 +7,7 @@ import { explainUnsupported } from '#actors/coord/api/zookeeper/config/zoo-cfg-k
 import { parseJaas } from '#actors/coord/api/zookeeper/sasl/jaas.ts';
 
 const read = (path: string) => readFileSync(new URL(`../docs/${path}`, import.meta.url), 'utf8');
-const settings = read('reference/integrations/zookeeper.md')
-  .split(/^## /m)
-  .find((section) => section.startsWith('Settings\n'));
-const guide = read('guides/zookeeper-security-and-monitoring.md') + settings;
+const guide = read('integrations/zookeeper.md') + read('integrations/zookeeper-security.md');
 const extractCodeBlocks = (language: string) =>
   [...guide.matchAll(/```(\w*)\n([\s\S]*?)```/g)].flatMap(([, name, text]) =>
     name === language ? [text as string] : [],
@@ -34,7 +31,8 @@ test('the JAAS file for Kerberos has a key for the server', () => {
 });
 
 test('every key in the tables has an effect', () => {
-  const keys = [...guide.matchAll(/^\| (.*?) \|/gm)]
+  const tables = guide.split('\n\n').filter((block) => block.startsWith('| zoo.cfg |'));
+  const keys = [...tables.join('\n').matchAll(/^\| (.*?) \|/gm)]
     .flatMap(([, cell]) => [...(cell as string).matchAll(/`([A-Za-z][\w.]*)/g)])
     .map(([, key]) => (key as string).replace(/\.$/, ''))
     .filter((key) => !/^superUser\./.test(key));

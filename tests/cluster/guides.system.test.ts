@@ -187,7 +187,8 @@ kill() {
 });
 
 it("the first commands of the guide to Mesos' API work as written", async () => {
-  const [commands] = extractCodeBlocks(readGuide('mesos-api.md'), '');
+  const page = readFileSync(join(root, 'docs/integrations/mesos.md'), 'utf8');
+  const [commands] = extractCodeBlocks(page, '');
   const script = commands!.replaceAll(':5050', `:${cluster.httpPorts.masters[0]}`);
   const { lines } = await run('sh', ['-c', script]);
   expect(lines.join()).toMatch(/"slaves":.*"get_agents":/);

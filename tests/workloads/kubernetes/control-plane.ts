@@ -1,4 +1,4 @@
-/** Starts Kubernetes' programs with the commands of docs/guides/kubernetes.md. */
+/** Starts Kubernetes' programs with the commands of docs/integrations/kubernetes.md. */
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
@@ -8,7 +8,7 @@ import { ensureCondaProgram } from '../../support/conda.ts';
 import { reservePort } from '../../support/nats-server.ts';
 import { Program, root } from './programs.ts';
 
-export const guide = readFileSync(join(root, 'docs/guides/kubernetes.md'), 'utf8');
+export const guide = readFileSync(join(root, 'docs/integrations/kubernetes.md'), 'utf8');
 const blocks = [...guide.matchAll(/^```sh\n(.*?)\n```$/gms)].map(([, block]) => block!);
 export const findBlock = (part: string) => blocks.find((block) => block.includes(part))!;
 

@@ -30,7 +30,10 @@ describe('two agents on one host', { timeout: 300_000 }, () => {
   });
 
   test("the guide's commands print what it shows", async () => {
-    const guide = readFileSync(join(import.meta.dirname, '../../../docs/guides/mpi.md'), 'utf8');
+    const guide = readFileSync(
+      join(import.meta.dirname, '../../../docs/integrations/mpi.md'),
+      'utf8',
+    );
     const lines = [...guide.matchAll(/^```console\n(.*?)\n```$/gms)].flatMap(([, block]) =>
       block!.split('\n'),
     );

@@ -33,9 +33,7 @@ test.each([SPARK_3, SPARK_4])(
     };
     const overridden = [...listMethods(subclasses).intersection(listMethods(bases))];
     expect(overridden).toContain('doKillExecutors');
-    const page = readFileSync(
-      join(import.meta.dirname, '../../../docs/reference/spark-backends.md'),
-    );
+    const page = readFileSync(join(import.meta.dirname, '../../../docs/integrations/spark.md'));
     expect(overridden.filter((name) => !page.includes(`\`${name}\``))).toEqual([]);
   },
 );

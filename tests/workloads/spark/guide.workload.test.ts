@@ -1,4 +1,4 @@
-/** Runs the commands of docs/guides/spark.md. Only the port differs. */
+/** Runs the commands of docs/integrations/spark.md. Only the port differs. */
 import { execFile } from 'node:child_process';
 import { globSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -9,7 +9,7 @@ import { ensureSpark } from './distribution.ts';
 import { launcher, quickJavaEnv } from './driver.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
-const guide = readFileSync(join(root, 'docs/guides/spark.md'), 'utf8');
+const guide = readFileSync(join(root, 'docs/integrations/spark.md'), 'utf8');
 const steps = [...guide.matchAll(/^\$ (.*)\n(.*)$/gm)].map(([, ...step]) => step);
 const login = /^eval .*/m.exec(guide)!;
 let cluster: TestCluster;

@@ -39,7 +39,7 @@ export interface ExampleHostsOptions {
   readonly prepare?: (host: Host) => unknown;
 }
 
-/** Registers the cluster's hooks for one test file. The names are in examples/ and docs/guides/. */
+/** Registers the cluster's hooks for one test file. The names are in examples/ and docs/integrations/. */
 export function createExampleHosts(
   exampleName: string,
   guideName: string,
@@ -97,7 +97,9 @@ export function createExampleHosts(
 
   /** Runs the commands under a heading of the guide, and asserts the output that it shows. */
   async function runSection(heading: string, variables: Record<string, string> = {}) {
-    const sections = readFileSync(join(root, 'docs/guides', guideName), 'utf8').split(/^## /m);
+    const sections = readFileSync(join(root, 'docs/integrations', guideName), 'utf8').split(
+      /^## /m,
+    );
     const steps = listGuideSteps(sections.find((text) => text.startsWith(`${heading}\n`)) ?? '');
     expect(steps).not.toEqual([]);
     for (const { command, pattern } of steps) {

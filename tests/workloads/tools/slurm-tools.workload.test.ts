@@ -1,11 +1,11 @@
-/** Runs the commands of docs/guides/dask-parsl-jax-ray.md on three hosts. */
+/** Runs the commands of docs/integrations/dask.md on three hosts. */
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFailed, test } from 'vitest';
 import { ensurePythonTools } from '../../cluster/slurm/python-tools.ts';
 import { ensureVirtualenv } from '../../support/python.ts';
 import { createExampleHosts } from './example-hosts.ts';
 
-const { hosts, run, runSection } = createExampleHosts('slurm', 'dask-parsl-jax-ray.md');
+const { hosts, run, runSection } = createExampleHosts('slurm', 'dask.md');
 const pollOptions = { timeout: 90_000, interval: 1000 };
 
 const install = (name: string) =>

@@ -17,7 +17,10 @@ test("the guide's section Lightning runs as written", () =>
   lab.runSection('Lightning', { PATH: `${bin}:$PATH` }));
 
 test("the guide shows the example's batch script", () => {
-  const guide = readFileSync(join(import.meta.dirname, '../../../docs/guides/pytorch.md'), 'utf8');
+  const guide = readFileSync(
+    join(import.meta.dirname, '../../../docs/integrations/pytorch.md'),
+    'utf8',
+  );
   expect(guide).toContain(readFileSync(lab.getPath('train.sbatch'), 'utf8'));
 });
 

@@ -35,7 +35,7 @@ export function renderDifferencesPage(): string {
   return [
     '# Intentional differences from Mesos',
     '',
-    "Generated from `tests/mesos/exchanges/differences/` by `npx vitest run tests/mesos/exchanges --update`. Apart from these differences, mesozoo's responses match [the exchanges recorded](../../tests/mesos/exchanges/README.md) from Apache Mesos 1.11.0. [The Mesos API reference](integrations/mesos.md) covers what the recordings do not.",
+    "Generated from `tests/mesos/exchanges/differences/` by `npx vitest run tests/mesos/exchanges --update`. Apart from these differences, mesozoo's responses match [the exchanges recorded](../../tests/mesos/exchanges/README.md) from Apache Mesos 1.11.0. [Mesos HTTP API](../integrations/mesos.md) covers what the recordings do not.",
     '',
     '| Difference | Reason |',
     '| --- | --- |',
