@@ -183,7 +183,7 @@ kill() {
 });
 
 it("the first commands of the guide to Mesos' API work as written", async () => {
-  const [commands] = extractCodeBlocks(readGuide('docs/guides/mesos-api.md'), '');
+  const [commands] = extractCodeBlocks(readGuide('docs/integrations/mesos.md'), '');
   const script = commands!.replaceAll(':5050', `:${cluster.httpPorts.masters[0]}`);
   const { lines } = await run('sh', ['-c', script]);
   expect(lines.join()).toMatch(/"slaves":.*"get_agents":/);
