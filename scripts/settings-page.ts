@@ -2,7 +2,7 @@
 import { toOptionName } from '../supervisor/config/options.ts';
 import { settingRows } from '../supervisor/config/settings-table.ts';
 
-export const settingsPageUrl = new URL('../docs/reference/operations/settings.md', import.meta.url);
+export const settingsPageUrl = new URL('../docs/reference/settings.md', import.meta.url);
 
 export function formatSettingsPage(): string {
   const rows = settingRows.map(
@@ -21,7 +21,7 @@ export function formatSettingsPage(): string {
 
 Generated from \`supervisor/config/settings-table.ts\` by \`npm run generate -- docs\`.
 
-[Every later start keeps these options](installation.md#settings), until \`--unset\` removes one. A variable applies to one start, and only where there is no setting.
+[Every later start keeps these options](../operations/installation.md#change-a-setting), until \`--unset\` removes one. A variable applies to one start, and only where there is no setting.
 
 | option | commands | variable | meaning |
 | --- | --- | --- | --- |

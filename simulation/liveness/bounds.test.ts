@@ -6,7 +6,7 @@ import { Deadlines } from './deadlines.ts';
 
 test('the reference states the limits and bounds that are checked', () => {
   const reference = readFileSync(
-    new URL('../../docs/reference/operations/capacity.md', import.meta.url),
+    new URL('../../docs/operations/sizing.md', import.meta.url),
     'utf8',
   );
   for (const [goal, { seconds, syncs }] of Object.entries(bounds))

@@ -1,4 +1,4 @@
-/** The limits and bounds that docs/reference/operations/capacity.md states under "Progress under lasting faults". */
+/** The limits and bounds that docs/operations/sizing.md states under "Progress under lasting faults". */
 
 /** What a healthy process may suffer, all at once and for good. */
 export const healthyLimits = {

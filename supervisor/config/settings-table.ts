@@ -160,7 +160,7 @@ export const settingsTable = {
   nats: {
     section: 'nats',
     argument: 'url',
-    help: 'use an external NATS server or cluster; see docs/guides/existing-nats.md',
+    help: 'use an external NATS server or cluster; see docs/operations/nats.md',
     schema: z
       .string()
       .regex(/^[^@\s]+$/, 'expected addresses without a login, which only the option may have')

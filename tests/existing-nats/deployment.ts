@@ -20,10 +20,7 @@ export function createDirectory(): string {
 
 /** Returns the block of the guide that sets `key`. */
 export function readGuideSetting(key: 'accounts' | 'permissions'): string {
-  const guide = readFileSync(
-    join(import.meta.dirname, '../../docs/guides/existing-nats.md'),
-    'utf8',
-  );
+  const guide = readFileSync(join(import.meta.dirname, '../../docs/operations/nats.md'), 'utf8');
   return new RegExp(`^${key}: \\{.*?^\\}`, 'ms').exec(guide)![0];
 }
 

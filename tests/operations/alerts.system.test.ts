@@ -33,7 +33,7 @@ test('each alert has a unit test, and links to its runbook entry', () => {
   expect(readMonitoringFile('alerts.test.yml').tests).toMatchObject(
     names.map((name) => ({ name })),
   );
-  const guide = 'docs/guides/monitoring.md';
+  const guide = 'docs/operations/metrics.md';
   const text = readFileSync(new URL(`../../${guide}`, import.meta.url), 'utf8');
   expect(text.match(/(?<=^### )Mesozoo\w+/gm)).toEqual(names);
   for (const { alert, annotations } of alerts)

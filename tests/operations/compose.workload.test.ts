@@ -17,7 +17,7 @@ import { create } from '../zookeeper/wire/requests.ts';
 import { openShell } from './shell.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-const GUIDE = 'docker-compose.md';
+const GUIDE = '../operations/containers.md';
 const MAINTENANCE = 'docker compose run --rm maintenance';
 const RESTORE = `${MAINTENANCE} backup restore`;
 const PATIENT = { timeout: 120_000, interval: 1000 };

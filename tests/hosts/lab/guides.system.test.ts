@@ -40,7 +40,7 @@ function readGuide(name: string) {
 }
 
 describe('Set up a lab', { timeout }, () => {
-  const { steps, followThrough } = readGuide('set-up-a-lab');
+  const { steps, followThrough } = readGuide('../tutorials/lab');
 
   test("bare hosts run a colleague's job, within the limits", async () => {
     await gpu1.runOk(`${await followThrough('host invite')} --at-boot`);

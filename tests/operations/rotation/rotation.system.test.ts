@@ -40,7 +40,7 @@ test('a rotation refuses all old secrets, restarts nothing, and fails no operati
   await reader.open([digest]);
   await Promise.all([readInSession(), reader.read('/')]);
 
-  await runGuide('certificates-and-secrets.md', 'Rotate\n');
+  await runGuide('../operations/certificates.md', 'Rotate\n');
   await expect(readInSession()).rejects.toMatchObject({ code: 'SESSION_MOVED' });
   await expect(reader.read('/')).rejects.toThrow();
   await stopLoad();
@@ -53,7 +53,7 @@ test('a rotation refuses all old secrets, restarts nothing, and fails no operati
   await useOld();
   const useNext = await useStoredLogin(host, 'ada', await run('mesozoo user password ada --next'));
   const stopSecondLoad = await startLoad(host, useNext);
-  await runGuide('certificates-and-secrets.md', 'Give clients time');
+  await runGuide('../operations/certificates.md', 'Give clients time');
   await stopSecondLoad();
   await expect(useOld()).rejects.toThrow();
   await expectSecrets(host, data.loadSecrets(), 'accepted');

@@ -7,7 +7,10 @@ import { openShell } from '../shell.ts';
 import { packCheckout } from './release.ts';
 
 const UP = 'mesozoo up --detach --no-example --no-link --coords 1 --masters 1';
-const guide = readFileSync(join(import.meta.dirname, '../../../docs/guides/upgrading.md'), 'utf8');
+const guide = readFileSync(
+  join(import.meta.dirname, '../../../docs/operations/upgrades.md'),
+  'utf8',
+);
 const [install, goBack] = Array.from(
   guide.split('## Older releases')[1]!.matchAll(/```sh\n(.*?)```/gs),
   ([, script]) => script!,

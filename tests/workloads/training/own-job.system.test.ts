@@ -49,7 +49,7 @@ describe('a job without a login', { timeout: 300_000, concurrent: true }, () => 
   });
 
   test("requeues itself with the reference's curl, in a sandbox of another account", async () => {
-    const reference = new URL('../../../docs/reference/operations/access.md', import.meta.url);
+    const reference = new URL('../../../docs/operations/logins.md', import.meta.url);
     const [curl] = /^echo "Authorization.*\n.*/m.exec(readFileSync(reference, 'utf8'))!;
     const script = `[ -z "$MESOZOO_RESTARTS" ] || exec echo again\n${curl} && sleep 600`;
     writeFileSync(lab.getPath('curl.sh'), script);

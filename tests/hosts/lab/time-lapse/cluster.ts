@@ -1,4 +1,4 @@
-/** The three hosts of the time-lapse drill, set up as docs/guides/leave-it-running.md says. */
+/** The three hosts of the time-lapse drill, set up as docs/operations/checklist.md says. */
 import { once } from 'node:events';
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request as requestHttp } from 'node:http';
