@@ -40,7 +40,7 @@ function readGuide(path: string) {
 }
 
 describe('Set up a lab', { timeout }, () => {
-  const { steps, followThrough } = readGuide('docs/guides/set-up-a-lab.md');
+  const { steps, followThrough } = readGuide('docs/tutorials/lab.md');
 
   test("bare hosts run a colleague's job, within the limits", async () => {
     await gpu1.runOk(`${await followThrough('host invite')} --at-boot`);
