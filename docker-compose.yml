@@ -1,5 +1,5 @@
 # A complete cluster in containers: three clustered NATS servers, three coords, two masters and three agents. It survives
-# the loss of any one container. Run "npm run secrets" first. Usage: docs/guides/docker-compose.md.
+# the loss of any one container. Run "npm run secrets" first. Usage: docs/operations/containers.md.
 name: mesozoo
 
 x-mesozoo: &mesozoo
@@ -90,7 +90,7 @@ x-nats: &nats
   restart: unless-stopped
   logging: *logging
   volumes:
-    # To add users, point MESOZOO_NATS_CONF to the output of "mesozoo user nats-config" (docs/reference/operations/access.md).
+    # To add users, point MESOZOO_NATS_CONF to the output of "mesozoo user nats-config" (docs/operations/access.md).
     - ${MESOZOO_NATS_CONF:-./infra/nats.conf}:/etc/mesozoo/nats.conf:ro
     - ./infra/nats-cluster.conf:/etc/mesozoo/nats-cluster.conf:ro
   healthcheck:

@@ -1,7 +1,7 @@
 /**
  * A custom executor with no dependencies. A task's `data` is a word. The task runs until a MESSAGE
  * contains its id, and then finishes with the word in upper case.
- * docs/reference/integrations/frameworks.md shows how a framework launches it.
+ * docs/integrations/frameworks.md shows how a framework launches it.
  */
 import { randomUUID } from 'node:crypto';
 import { type IncomingMessage, request } from 'node:http';

@@ -111,7 +111,7 @@ async function captureTasks(browser: Browser, url: string): Promise<void> {
   await close();
 }
 
-/** Shows a service whose canary awaits promotion, as in docs/guides/services.md. */
+/** Shows a service whose canary awaits promotion, as in docs/services/deploying.md. */
 async function captureCanary(browser: Browser, url: string, client: NatsConnection): Promise<void> {
   const apply = (audience: string) =>
     request(client, 'service.apply', {

@@ -8,7 +8,7 @@ export interface TraceScheduler {
   schedule(nowSeconds: number): readonly Job[];
 }
 
-/** RAR, RU, TSD and TSR are defined in docs/reference/tasks/scheduling.md. */
+/** RAR, RU, TSD and TSR are defined in docs/tasks/scheduling.md. */
 export interface ScheduleMetrics {
   /** Of the cpus, until the last submission: afterwards the cluster empties under every policy. */
   readonly rar: number;

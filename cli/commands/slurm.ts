@@ -1,4 +1,4 @@
-/** `mesozoo slurm COMMAND`, which the scripts in cli/slurm/bin/ call. See docs/guides/slurm.md. */
+/** `mesozoo slurm COMMAND`, which the scripts in cli/slurm/bin/ call. See docs/integrations/slurm.md. */
 
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';

@@ -1,4 +1,4 @@
-/** `mesozoo spark jar` and `mesozoo spark submit`. See docs/guides/spark.md. */
+/** `mesozoo spark jar` and `mesozoo spark submit`. See docs/integrations/spark.md. */
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import type { Login } from '#protocol/auth/logins.ts';

@@ -118,7 +118,7 @@ function checkDockerVolumes(
   file: Source,
   containers: readonly Container[],
 ): void {
-  const remedy = 'see "Move from Compose" in docs/guides/compose-files.md';
+  const remedy = 'see "Move from Compose" in docs/services/compose.md';
   const [declared, existing] = [listDeclared(file), file.listEngineVolumes()];
   if (existing === undefined && declared.length > 0)
     context.report(

@@ -128,7 +128,7 @@ export function formatHelp({ usage, options, ignored = {} }: Syntax): string[] {
   return [
     `Usage: ${usage}`,
     '',
-    "This is mesozoo's implementation; docs/reference/integrations/slurm.md lists the differences. Options, as in Slurm:",
+    "This is mesozoo's implementation; docs/integrations/slurm.md lists the differences. Options, as in Slurm:",
     ...parseDefinitions(options, false).map(
       ({ letter, name, takes }) =>
         `  ${letter ? `-${letter},` : '   '} --${name}${values[takes] ?? ''}`,

@@ -1,4 +1,4 @@
-# HDFS and YARN. docs/guides/hadoop.md shows how to run them.
+# HDFS and YARN. docs/integrations/hadoop.md shows how to run them.
 variables:
   # ./settings prints these.
   DIRECTORY: null # This directory, which has the same path on all hosts.

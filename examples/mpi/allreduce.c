@@ -1,4 +1,4 @@
-/* Sums the numbers from 1 to the number of ranks. See docs/guides/mpi.md. */
+/* Sums the numbers from 1 to the number of ranks. See docs/integrations/mpi.md. */
 #include <mpi.h>
 #include <stdio.h>
 

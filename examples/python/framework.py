@@ -1,4 +1,4 @@
-"""Speaks the wire protocol of docs/reference/integrations/frameworks.md. It needs nats-py."""
+"""Speaks the wire protocol of docs/integrations/frameworks.md. It needs nats-py."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""Fits a line with DistributedDataParallel. Start it with torchrun; see docs/guides/pytorch.md."""
+"""Fits a line with DistributedDataParallel. Start it with torchrun; see docs/integrations/pytorch.md."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""Fits a line with Lightning, and resumes after a requeue. See docs/guides/pytorch.md.
+"""Fits a line with Lightning, and resumes after a requeue. See docs/integrations/pytorch.md.
 
 Usage: sbatch train.sbatch DIRECTORY
 """

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Counts the words in a directory of text by map and reduce, and prints them, the most frequent first.
 #
-#   examples/word-count/run.sh docs/guides | head
+#   examples/word-count/run.sh docs/tasks | head
 #
 # The agents must be able to read the directory. The counts are copied between agents as artifacts.
 set -eu

@@ -3,7 +3,7 @@ global: { scrape_interval: 15s, evaluation_interval: 15s }
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: mesozoo
-    # For targets on other hosts (docs/guides/certificates-and-secrets.md):
+    # For targets on other hosts (docs/operations/certificates.md):
     # scheme: https
     # tls_config: { ca_file: /var/lib/mesozoo/tls/agents-ca.pem }
     static_configs:

@@ -52,7 +52,7 @@ An error is \`{"error": {"code", "message", "definite"}}\`, and may name the ref
 
 ## Requests
 
-Coords answer \`mz.znode.…\` and \`mz.session.…\`, and the leading master answers the requests before those. Each of the latter says [who may send it](operations/access.md#ownership-and-access), and whether it is audited or available to the web UI. A field is optional unless it is marked as required. An unknown field is rejected with \`UNKNOWN_FIELD\`.
+Coords answer \`mz.znode.…\` and \`mz.session.…\`, and the leading master answers the requests before those. Each of the latter says [who may send it](../operations/access.md#who-may-do-what), and whether it is audited or available to the web UI. A field is optional unless it is marked as required. An unknown field is rejected with \`UNKNOWN_FIELD\`.
 
 ${fields.map((request, index) => requestSection(request, fields.slice(0, index))).join('\n\n')}
 
@@ -164,7 +164,7 @@ function problemsPage(): string {
   return `# Problems
 ${generated}
 
-A problem is something that a person must act on, and ends by itself when its cause is gone. Its \`code\` and its \`object\`, such as \`host/n1\`, identify it. Its \`message\` and \`remedy\` are for people. Its \`severity\` is \`warning\`, or else the [health](operations/diagnostics.md#health) that it causes. Every user sees the same list. Beyond 20 problems of one code, the object \`more\` stands for the rest.
+A problem is something that a person must act on, and ends by itself when its cause is gone. Its \`code\` and its \`object\`, such as \`host/n1\`, identify it. Its \`message\` and \`remedy\` are for people. Its \`severity\` is \`warning\`, or else the [health](../operations/alerts.md#check-the-cluster) that it causes. Every user sees the same list. Beyond 20 problems of one code, the object \`more\` stands for the rest.
 
 ${formatTable(['code', 'meaning'], rows)}
 `;
@@ -175,7 +175,7 @@ function limitsPage(): string {
   return `# Limits
 ${generated}
 
-\`protocol/core/limits.ts\` explains each limit. Of a table that all users share, one user gets [half](operations/access.md#shares).
+\`protocol/core/limits.ts\` explains each limit. Of a table that all users share, one user gets [half](../operations/access.md#shares).
 
 ${formatTable(['name', 'value'], rows)}
 `;

@@ -1,5 +1,5 @@
 /**
- * Checks the contract of published task requests (docs/reference/tasks/nats.md):
+ * Checks the contract of published task requests (docs/tasks/nats.md):
  *
  * 1. With a key, and repeated until it is answered, a request is exactly one task.
  * 2. Without a key it runs at most once, whatever fails. Any further task is held.

@@ -28,7 +28,7 @@ export default {
         miniSearch: {
           searchOptions: {
             combineWith: 'AND',
-            // Guides and reference pages come first. The browser gets this function as text.
+            // The pages for users come first. The browser gets this function as text.
             boostDocument: (address) =>
               /^\/(design\/|repository\/(?!ARCHITECTURE|SECURITY))/.test(address) ? 0.1 : 1,
           },

@@ -6,7 +6,7 @@ import { Events, NatsError, readCertificateExpiryMs } from '#runtime/nats/intern
 import { formatIdentity, type NatsAddress } from '#runtime/nats/login/address.ts';
 import { connectWithRetries } from '#runtime/nats/nats.ts';
 
-export const EXTERNAL_NATS_GUIDE = 'docs/guides/existing-nats.md';
+export const EXTERNAL_NATS_GUIDE = 'docs/operations/nats.md';
 const CONNECT_MS = 5_000;
 const REPLY_MS = 2_000;
 /** A user, agent and inbox that do not exist, so that no process acts on a test message. */

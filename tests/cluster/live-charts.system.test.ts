@@ -21,7 +21,7 @@ import { launchBrowser } from '../support/browser.ts';
 import { subscribeTestFramework } from './test-framework.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-/** No process of the cluster runs these as an actor (docs/reference/operations/web-ui.md). */
+/** No process of the cluster runs these as an actor (docs/operations/inspector.md). */
 const UNPUBLISHED = ['subscription', 'rotation', 'supervisor', 'upgrade'];
 const PATIENT = { timeout: 90_000, interval: 100 };
 

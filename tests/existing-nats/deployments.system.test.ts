@@ -1,4 +1,4 @@
-/** `mesozoo up` and real clients on the deployments of docs/guides/existing-nats.md. */
+/** `mesozoo up` and real clients on the deployments of docs/operations/nats.md. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

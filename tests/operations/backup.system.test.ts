@@ -6,7 +6,7 @@ const PATIENT = { timeout: 120_000, interval: 1000 };
 test('the backup guide runs as written, and the recovered cluster runs tasks', async () => {
   const { env, run, fail, runGuide } = await openShell();
   delete env.MESOZOO_ANONYMOUS;
-  await runGuide('../operations/backup.md');
+  await runGuide('operations/backup.md');
   expect(await run('mesozoo submit --cpus 0.1 -- echo works')).toContain('works');
   for (const command of ['save bare.backup', 'schedule bare'])
     expect(await fail(`mesozoo backup ${command}`)).toContain('--secrets-kept-elsewhere');

@@ -1,4 +1,4 @@
-/** Runs the commands of docs/guides/docker-compose.md on real containers, in a copy of the sources. */
+/** Runs the commands of docs/operations/containers.md on real containers, in a copy of the sources. */
 import { randomBytes } from 'node:crypto';
 import { cpSync, readFileSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
@@ -17,7 +17,7 @@ import { create } from '../zookeeper/wire/requests.ts';
 import { openShell } from './shell.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-const GUIDE = '../operations/containers.md';
+const GUIDE = 'operations/containers.md';
 const MAINTENANCE = 'docker compose run --rm maintenance';
 const RESTORE = `${MAINTENANCE} backup restore`;
 const PATIENT = { timeout: 120_000, interval: 1000 };

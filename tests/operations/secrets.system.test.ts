@@ -12,7 +12,7 @@ test('the guide runs as written', async () => {
   const guide = readFileSync(new URL('../../docs/services/secrets.md', import.meta.url), 'utf8');
   writeFileSync(join(directory, 'web.yaml'), /^```yaml\n(.*?)^```$/ms.exec(guide)![1]!);
   await run(`${UP} --coords 1`);
-  await runGuide('../services/secrets.md');
+  await runGuide('services/secrets.md');
 }, 300_000);
 
 /** Starts a cluster with the secret `a`. The value of each secret is `HIDDEN-` and its name. */

@@ -58,9 +58,9 @@ mesozoo() {
     release();
     rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   }, 120_000);
-  /** Runs the `console` blocks of a file in docs/guides, or of one of its sections. */
+  /** Runs the `console` blocks of a page in docs/, or of one of its sections. */
   const runGuide = async (name: string, heading = '') => {
-    const sections = readFileSync(join(root, 'docs/guides', name), 'utf8').split(/^## /m);
+    const sections = readFileSync(join(root, 'docs', name), 'utf8').split(/^## /m);
     const steps = sections.filter((text) => text.startsWith(heading)).flatMap(listGuideSteps);
     expect(steps).not.toEqual([]);
     for (const { command, pattern } of steps)

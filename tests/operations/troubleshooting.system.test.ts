@@ -6,7 +6,7 @@ import { openShell } from './shell.ts';
 test('the troubleshooting guide runs as written, and no bundle has a secret', async () => {
   const { directory, portOffset, env, run, fail, runGuide } = await openShell();
   delete env.MESOZOO_ANONYMOUS;
-  await runGuide('../operations/troubleshooting.md');
+  await runGuide('operations/troubleshooting.md');
   await run('mesozoo log-level debug');
   const { password } = JSON.parse(await run('mesozoo user add ada --json'));
   const task = `TOKEN=HIDDEN-secret PLAIN=HIDDEN-variable mesozoo submit --cpus 0.1 --secret TOKEN -- 'echo $TOKEN $PLAIN HIDDEN-argument'`;

@@ -43,7 +43,7 @@ function helpPage(kind: string, routes: readonly Route[]): string {
   const paths = routes.map(({ path }) => path).sort();
   return [
     `<!doctype html><title>mesozoo ${kind}</title><h1>mesozoo ${kind}</h1>`,
-    `<p>It speaks the HTTP API of Apache Mesos ${MESOS_VERSION}: see docs/guides/mesos-api.md.</p><ul>`,
+    `<p>It speaks the HTTP API of Apache Mesos ${MESOS_VERSION}: see docs/integrations/mesos.md.</p><ul>`,
     ...paths.map((path) => `<li><a href="${path}">${path}</a></li>`),
     '</ul>\n',
   ].join('\n');

@@ -1,4 +1,4 @@
-/** Serves etcd's API to one kube-apiserver. See docs/guides/kubernetes.md. */
+/** Serves etcd's API to one kube-apiserver. See docs/integrations/kubernetes.md. */
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setInterval } from 'node:timers/promises';

@@ -15,9 +15,7 @@ services:
 
 const readGuide = (path: string) =>
   readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
-const [addUser, printLogin, deploy] = listGuideSteps(
-  readGuide('docs/services/pipeline.md'),
-);
+const [addUser, printLogin, deploy] = listGuideSteps(readGuide('docs/services/pipeline.md'));
 
 let lab: Lab;
 let head: LabHost;

@@ -1,5 +1,5 @@
 /**
- * Follows "Older releases" of docs/guides/upgrading.md on three hosts that a real earlier release has
+ * Follows "Older releases" of docs/operations/upgrades.md on three hosts that a real earlier release has
  * installed, and restores their backup on a fourth. The contents and checks are those of the
  * recordings in tests/operations/releases.
  */

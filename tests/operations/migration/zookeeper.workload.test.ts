@@ -71,7 +71,7 @@ describe.each(['3.8', '3.10'])('ZooKeeper %s', (version) => {
     Object.assign(env, { OLD: `${host}:${theirs}`, NEW: `${host}:${ours}` });
     const options = { dataDir: at('zookeeper'), port: theirs };
     const first = await start(options);
-    await runGuide('../integrations/zookeeper-migration.md', 'Rehearse');
+    await runGuide('integrations/zookeeper-migration.md', 'Rehearse');
     const client = connect(theirs, ours);
     const createNext = async () =>
       (await client.request(create('/queue/', { flags: SEQUENTIAL }))).body.path;
@@ -81,10 +81,10 @@ describe.each(['3.8', '3.10'])('ZooKeeper %s', (version) => {
     expect(owner.error).toBe(0);
     await first.stop();
     client.disconnect();
-    await runGuide('../integrations/zookeeper-migration.md', 'Move to mesozoo');
+    await runGuide('integrations/zookeeper-migration.md', 'Move to mesozoo');
     expect(await createNext()).toBe('/queue/0000000001');
     client.disconnect();
-    await runGuide('../integrations/zookeeper-migration.md', 'Move back');
+    await runGuide('integrations/zookeeper-migration.md', 'Move back');
     await start(options);
     expect(await createNext()).toBe('/queue/0000000002');
     expect(await client.request(exists('/queue/owner'))).toEqual(owner);

@@ -1,4 +1,4 @@
-/** The commands of docs/guides/certificates-and-secrets.md, on one host under load. */
+/** The commands of docs/operations/certificates.md, on one host under load. */
 import { expect, onTestFinished, test } from 'vitest';
 import { ZooKeeperReader } from '#supervisor/migration/zookeeper-reader.ts';
 import { requestSubject } from '../../support/any-subject.ts';
@@ -40,7 +40,7 @@ test('a rotation refuses all old secrets, restarts nothing, and fails no operati
   await reader.open([digest]);
   await Promise.all([readInSession(), reader.read('/')]);
 
-  await runGuide('../operations/certificates.md', 'Rotate\n');
+  await runGuide('operations/certificates.md', 'Rotate\n');
   await expect(readInSession()).rejects.toMatchObject({ code: 'SESSION_MOVED' });
   await expect(reader.read('/')).rejects.toThrow();
   await stopLoad();
@@ -53,7 +53,7 @@ test('a rotation refuses all old secrets, restarts nothing, and fails no operati
   await useOld();
   const useNext = await useStoredLogin(host, 'ada', await run('mesozoo user password ada --next'));
   const stopSecondLoad = await startLoad(host, useNext);
-  await runGuide('../operations/certificates.md', 'Give clients time');
+  await runGuide('operations/certificates.md', 'Give clients time');
   await stopSecondLoad();
   await expect(useOld()).rejects.toThrow();
   await expectSecrets(host, data.loadSecrets(), 'accepted');

@@ -13,7 +13,7 @@ import { packCheckout } from './release.ts';
 import { startSeries } from './series.ts';
 import { StatefulService, UnchangedServices, writeApplication } from './services.ts';
 
-const GUIDE = '../operations/upgrades.md';
+const GUIDE = 'operations/upgrades.md';
 const PATIENT = { timeout: 120_000, interval: 500 };
 /** The command of this checkout. */
 const NEXT = 'INSTALLATION= mesozoo';

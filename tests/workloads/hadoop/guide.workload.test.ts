@@ -1,5 +1,5 @@
 /**
- * Runs docs/guides/hadoop.md with HADOOP_HOME, as an ordinary account, on a default cluster of two
+ * Runs docs/integrations/hadoop.md with HADOOP_HOME, as an ordinary account, on a default cluster of two
  * cpus. The tests build on each other.
  */
 import { expect, test } from 'vitest';

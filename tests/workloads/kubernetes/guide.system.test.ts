@@ -1,4 +1,4 @@
-/** Runs docs/guides/kubernetes.md on a cluster of `mesozoo up`. Only the ports and the home differ. */
+/** Runs docs/integrations/kubernetes.md on a cluster of `mesozoo up`. Only the ports and the home differ. */
 import { afterEach, expect, test, vi } from 'vitest';
 import { listGuideSteps } from '../../guide-steps.ts';
 import { isLong } from '../../long-form.ts';

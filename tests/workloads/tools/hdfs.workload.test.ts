@@ -1,4 +1,4 @@
-/** Runs the HDFS commands of docs/guides/hadoop.md on three hosts. The tests build on each other. */
+/** Runs the HDFS commands of docs/integrations/hadoop.md on three hosts. The tests build on each other. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';

@@ -1,4 +1,4 @@
-/** Follows docs/guides/upgrading.md on four hosts that the real previous release has installed. */
+/** Follows docs/operations/upgrades.md on four hosts that the real previous release has installed. */
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest';

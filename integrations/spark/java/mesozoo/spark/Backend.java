@@ -21,7 +21,7 @@ import scala.runtime.AbstractPartialFunction;
 import scala.runtime.BoxedUnit;
 
 /**
- * Passes Spark's requests for executors to the Reconciler. docs/reference/spark-backends.md compares
+ * Passes Spark's requests for executors to the Reconciler. docs/integrations/spark.md#comparison-with-sparks-other-managers compares
  * its methods with those of the backends for YARN and Kubernetes.
  */
 final class Backend extends CoarseGrainedSchedulerBackend {

@@ -8,7 +8,7 @@ import org.apache.spark.scheduler.TaskScheduler;
 import org.apache.spark.scheduler.TaskSchedulerImpl;
 import org.slf4j.LoggerFactory;
 
-/** The entry point, which Spark finds with ServiceLoader. See docs/guides/spark.md. */
+/** The entry point, which Spark finds with ServiceLoader. See docs/integrations/spark.md. */
 public final class ClusterManager implements ExternalClusterManager {
   @Override
   public boolean canCreate(String masterUrl) {
