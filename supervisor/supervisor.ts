@@ -13,6 +13,7 @@ import {
   supervisorMachine,
 } from '#machines/supervisor/supervisor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { pluralize } from '#protocol/core/format.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
 import { startIdleGc } from '#runtime/process/idle-gc.ts';
 import { BackupScheduler } from './backup/schedule.ts';
@@ -232,9 +233,7 @@ export class Supervisor {
       // The session and the connection are each closed while their servers can still answer.
       if (kind === 'coord') open.connection?.closeTreeSession();
       if (kind === 'nats') await open.connection?.close();
-      reporter.progress(
-        `stopping ${kind === 'nats' ? 'NATS' : `${count} ${kind}${count === 1 ? '' : 's'}`}`,
-      );
+      reporter.progress(`stopping ${kind === 'nats' ? 'NATS' : pluralize(count, kind)}`);
     }, tasks);
     await this.follower.follow(stopped, 'Ctrl-C or "mesozoo down --now"');
     recorder.clear();

@@ -11,6 +11,7 @@
 
 import { join, resolve } from 'node:path';
 import { toSystemDigest } from '#protocol/auth/keyring.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import { addResources } from '#protocol/resources/resources.ts';
 import {
@@ -18,7 +19,6 @@ import {
   PROXY_ATTRIBUTE,
   PROXY_HOST_ATTRIBUTE,
 } from '#protocol/services/catalog.ts';
-import { DAY_MS } from '#protocol/tasks/history-api.ts';
 import { CgroupManager } from '#runtime/agent/cgroups/cgroup-manager.ts';
 import { writeMissingLimits } from '#runtime/agent/cgroups/missing-limits.ts';
 import { placeTasks } from '#runtime/agent/cgroups/task-scope.ts';

@@ -3,11 +3,11 @@
  * compares the wall clock with the host's uptime, with the time that the previous process has
  * stored, and with other processes.
  */
+
+import { DAY_MS, HOUR_MS } from '#protocol/core/units.ts';
 import type { ClockReport } from '#protocol/tasks/in-use.ts';
 import type { Clock, Ports, TrustedClock } from '../ports/actor.ts';
 
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 /** A smaller change of the wall clock is drift, or an ordinary correction. */
 const STEP_MS = 60_000;
 /** A larger step is more than a long weekend explains. */

@@ -1,7 +1,8 @@
 /** What live work refers to is kept, and everything else expires by the trusted clock. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Problem } from '#protocol/cluster/problems.ts';
-import { AUTOMATIC_KEY_PREFIX, DAY_MS } from '#protocol/tasks/history-api.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
+import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import type { UseReply } from '#protocol/tasks/in-use.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';

@@ -1,11 +1,12 @@
 /** Formats a point in time like strftime(3) in the C locale, in the time zone of this process. */
 
+import { DAY_MS } from '#protocol/core/units.ts';
+
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ');
 const MONTHS =
   'January February March April May June July August September October November December'.split(
     ' ',
   );
-const DAY_MS = 86_400_000;
 const composites: Readonly<Record<string, string>> = {
   c: '%a %b %e %T %Y',
   D: '%m/%d/%y',

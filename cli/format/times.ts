@@ -1,9 +1,8 @@
 /** Parses and formats points in time, in the time zone of this process (TZ). */
 import { InvalidArgumentError } from 'commander';
 import { isTimeZone } from '#protocol/core/time-zones.ts';
-import { parseSeconds } from '#protocol/core/units.ts';
+import { DAY_MS, parseSeconds } from '#protocol/core/units.ts';
 
-const DAY_MS = 86_400_000;
 const daysFromToday: Readonly<Record<string, number>> = { yesterday: -1, today: 0, tomorrow: 1 };
 const DAY = String.raw`(?<day>yesterday|today|tomorrow|\d{4}-\d\d-\d\d)`;
 const CLOCK = String.raw`(?<hours>\d\d?)(?::(?<minutes>[0-5]\d)(?::(?<seconds>[0-5]\d(?:[.,]\d+)?))?)? ?(?<half>[ap]m)?`;

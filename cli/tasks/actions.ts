@@ -5,6 +5,7 @@
 
 import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { pluralize } from '#protocol/core/format.ts';
 import type { CallRequest } from '#protocol/nats/calls.ts';
 import { type HoldCause, holdCauses } from '#protocol/tasks/hold-causes.ts';
 import { formatSparedServices } from '#protocol/tasks/service-tasks.ts';
@@ -206,7 +207,7 @@ async function runInBulk(
   const sparedServices = [...new Set(replies.flatMap((reply) => reply.sparedServices ?? []))];
   if (context.json)
     context.printJson({ count, taskIds, ...(sparedServices.length > 0 && { sparedServices }) });
-  else context.print(`${action}: ${count} ${count === 1 ? 'task' : 'tasks'}\n`);
+  else context.print(`${action}: ${pluralize(count, 'task')}\n`);
   if (sparedServices.length > 0) context.report(`mesozoo: ${formatSparedServices(sparedServices)}`);
   for (const { skipped } of replies)
     if (skipped !== undefined)

@@ -2,7 +2,7 @@
 
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { groupByCause, isMuted } from '#protocol/cluster/problems.ts';
-import { formatDuration } from '#protocol/core/format.ts';
+import { formatDuration, pluralize } from '#protocol/core/format.ts';
 import { isFinal, type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import { formatState } from '../format/labels.ts';
 import { sanitize } from '../format/sanitize.ts';
@@ -93,7 +93,7 @@ function describeOutage({ isConnected, coordsRespond, masters }: Sample): string
   if (!isConnected) return 'no connection to NATS, still trying';
   if (!coordsRespond) return 'no leader, and no coord responds';
   if (masters.length === 0) return 'the coords respond, but no master is registered';
-  return `no leader, ${masters.length} ${masters.length === 1 ? 'master is' : 'masters are'} registered`;
+  return `no leader, ${pluralize(masters.length, 'master is', 'masters are')} registered`;
 }
 
 function renderSummary(

@@ -4,6 +4,7 @@
  * (docs/design/masters.md#health).
  */
 
+import { pluralize } from '../core/format.ts';
 import { type HostReports, listHostProblems } from './agent-problems.ts';
 import type { ClusterState } from './cluster-api.ts';
 import {
@@ -96,7 +97,7 @@ export function formatHealth({ status, problems }: Health): string {
   const warnings = problems.filter((one) => one.severity === 'warning' && !isMuted(one));
   const parts = Object.entries({ warning: warnings, 'muted problem': problems.filter(isMuted) })
     .filter(([, { length }]) => length > 0)
-    .map(([noun, { length }]) => `${length} ${noun}${length === 1 ? '' : 's'}`);
+    .map(([noun, { length }]) => pluralize(length, noun));
   return parts.length === 0 ? status : `${status}, with ${parts.join(' and ')}`;
 }
 

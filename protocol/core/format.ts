@@ -22,3 +22,8 @@ export function formatMebibytes(sizeMiB: number): string {
   const [size, unit] = sizeMiB < 1024 ** 2 ? [sizeMiB / 1024, 'GiB'] : [sizeMiB / 1024 ** 2, 'TiB'];
   return `${Number(size.toFixed(1))} ${unit}`;
 }
+
+/** `1 task`, `2 tasks`. The count may be formatted already, as in `31,540 tasks`. */
+export function pluralize(count: number | string, one: string, several = `${one}s`): string {
+  return `${count} ${String(count) === '1' ? one : several}`;
+}

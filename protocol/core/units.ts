@@ -1,7 +1,16 @@
 /**
- * The grammars of sizes and durations, wherever users type them. Each parser returns undefined for
- * invalid input. Browsers load this file, so it imports no library.
+ * The units of sizes and durations, and their grammars, wherever users type them. Each parser
+ * returns undefined for invalid input. Browsers load this file, so it imports no library.
  */
+
+/** In bytes. */
+export const MIB: number = 1024 ** 2;
+export const GIB: number = 1024 ** 3;
+
+export const MINUTE_MS = 60_000;
+export const HOUR_MS = 3_600_000;
+export const DAY_MS = 86_400_000;
+export const DAY_SECONDS = 86_400;
 
 export const SIZE_EXPECTED = 'Expected a size such as 512 (MiB), 64m, 512Mi or 1.5g.';
 export const TIME_EXPECTED =

@@ -12,6 +12,7 @@ import {
   table,
   text,
 } from '../core/checks.ts';
+import { pluralize } from '../core/format.ts';
 import { proxyProtocols } from './ports.ts';
 
 export const SERVICE_DOMAIN = 'service.mesozoo';
@@ -104,8 +105,7 @@ export const proxyReport = record({
 export type ProxyReport = Checked<typeof proxyReport>;
 
 export function formatConnectionWait(count: number, timeoutSeconds: number): string {
-  const connections = count === 1 ? 'connection' : 'connections';
-  return `waits for ${count} busy ${connections}, for at most ${timeoutSeconds} s (shutdown.timeoutSeconds)`;
+  return `waits for ${pluralize(count, 'busy connection')}, for at most ${timeoutSeconds} s (shutdown.timeoutSeconds)`;
 }
 
 /** One service's traffic through one proxy. The totals begin when the proxy learns of the service. */

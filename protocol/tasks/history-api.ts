@@ -47,8 +47,6 @@ export interface HistoryView {
   readonly warnings: readonly string[];
 }
 
-export const DAY_MS = 86_400_000;
-
 /**
  * The prefix of idempotency keys that clients generate only to retry a request safely. Such keys
  * expire early.

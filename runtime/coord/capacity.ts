@@ -4,10 +4,10 @@
  */
 import { statfsSync } from 'node:fs';
 import { totalmem } from 'node:os';
+import { MIB } from '#protocol/core/units.ts';
 import { listAncestry, readAllowance } from '../agent/cgroups/allowance.ts';
 import { readOwnHierarchies } from '../agent/cgroups/mounts.ts';
 
-const MIB = 1024 * 1024;
 /** A coord holds two trees while it installs a snapshot, and the host has other work. */
 const MEMORY_FACTOR = 4;
 /** A coord keeps snapshots, writes the next one beside them, and keeps the log between them. */

@@ -3,8 +3,8 @@ import type { StatsFs } from 'node:fs';
 import { stat, statfs } from 'node:fs/promises';
 import type { HostFinding } from '#protocol/cluster/host-report.ts';
 import { formatMebibytes } from '#protocol/core/format.ts';
+import { MIB } from '#protocol/core/units.ts';
 
-const MIB = 1024 ** 2;
 /**
  * A disk is at a level if at most this share of it is free, and at most this size: a tenth of a
  * large disk is plenty. Below 10 % and 5 GiB, an agent begins to delete output early, so a person

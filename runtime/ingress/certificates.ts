@@ -12,6 +12,7 @@ import { globSync } from 'node:fs';
 import { get } from 'node:https';
 import { connect, createSecureContext } from 'node:tls';
 import { limits } from '#protocol/core/limits.ts';
+import { MINUTE_MS } from '#protocol/core/units.ts';
 import {
   CERTIFICATE_VARIABLE,
   type CertificateStatus,
@@ -38,7 +39,6 @@ const WARNING_MS_MAX = 30 * 86_400_000;
 /** The report must fit into one read. */
 const DETAILS_MAX = 30;
 const LINKS_MAX = 5;
-const MINUTE_MS = 60_000;
 
 type Obstacle = Required<Pick<CertificateStatus, 'obstacle' | 'detail'>>;
 

@@ -5,7 +5,8 @@
  * in a row, of which it forgives one a day. Caddy validates up to three times for one of our orders.
  */
 
-const HOUR_MS = 3_600_000;
+import { HOUR_MS } from '#protocol/core/units.ts';
+
 /** For an order that has left no trace, and so has probably not reached the CA. */
 const SILENT_DELAY_MS = 10_000;
 const FAILURE_DELAY_MS = 600_000;

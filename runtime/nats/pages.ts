@@ -1,3 +1,4 @@
+import { DAY_MS } from '#protocol/core/units.ts';
 import type { CallReply, CallRequest, ExactRequest } from '#protocol/nats/calls.ts';
 import type { Connection, RequestOptions } from './client-connection.ts';
 
@@ -19,8 +20,6 @@ const itemFields = {
 type ListName = keyof typeof itemFields;
 type Item<Name extends ListName> =
   CallReply<Name> extends Record<(typeof itemFields)[Name], readonly (infer One)[]> ? One : never;
-
-const DAY_MS = 86_400_000;
 
 /** The fields that ask for the page after an item. */
 const cursors: { [Name in ListName]: (last: Item<Name>) => Partial<CallRequest<Name>> } = {

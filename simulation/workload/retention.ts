@@ -5,8 +5,9 @@
 import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { encode } from '#protocol/core/codec.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
-import { AUTOMATIC_KEY_PREFIX, DAY_MS } from '#protocol/tasks/history-api.ts';
+import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { Lifetime } from '../core/lifetime.ts';

@@ -5,7 +5,6 @@
 
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getCurrentAccount } from '#runtime/auth/current-account.ts';
@@ -18,6 +17,7 @@ import { isAlive } from '../core/process-identity.ts';
 import { which } from '../core/programs.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { KEEP_TASKS_SIGNAL } from '../core/stop-policy.ts';
+import { waitUntil } from '../core/wait.ts';
 import { Systemd } from './systemd.ts';
 import {
   getInstallTarget,
@@ -211,19 +211,17 @@ function findFreeUnitName(directory: string): string {
 
 async function waitUntilReady(systemd: Systemd, unit: string, data: DataDirectory): Promise<void> {
   const logCommand = systemd.formatCommand('journalctl', '-u', unit);
-  const deadlineMs = performance.now() + READY_MS;
-  while (!isReady(data)) {
-    if (!isActive(systemd, unit)) {
-      systemd.systemctl('stop', unit);
-      throw new MesozooError('UNAVAILABLE', `${unit} exited immediately: see "${logCommand}"`);
-    }
-    if (performance.now() > deadlineMs)
-      throw new MesozooError(
-        'UNAVAILABLE',
-        `${unit} is running but not ready yet: see "${logCommand}"`,
-      );
-    await pause(POLL_MS);
-  }
+  const isUp = () => {
+    if (isReady(data)) return true;
+    if (isActive(systemd, unit)) return false;
+    systemd.systemctl('stop', unit);
+    throw new MesozooError('UNAVAILABLE', `${unit} exited immediately: see "${logCommand}"`);
+  };
+  if (await waitUntil(isUp, { timeoutMs: READY_MS, pollMs: POLL_MS })) return;
+  throw new MesozooError(
+    'UNAVAILABLE',
+    `${unit} is running but not ready yet: see "${logCommand}"`,
+  );
 }
 
 function isActive(systemd: Systemd, unit: string): boolean {

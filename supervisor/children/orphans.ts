@@ -17,6 +17,7 @@ import { getCommandName } from '../core/paths.ts';
 import { isAlive, readStartTime, signalProcess } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { type ChildKind, childKinds, stopGraceMs } from '../core/stop-policy.ts';
+import { waitUntil } from '../core/wait.ts';
 import type { ProcessRecorder } from './process-recorder.ts';
 
 const RECORDED_WITHIN_MS = 300;
@@ -164,17 +165,9 @@ async function stopOrphan(
   graceMs: number,
   isBusy: () => boolean,
 ): Promise<void> {
-  let deadline = performance.now() + graceMs;
   signalProcess(child, signal);
   // A suspended process handles signals other than SIGKILL only after it is resumed.
   signalProcess(child, 'SIGCONT');
-  let isKilled = signal === 'SIGKILL';
-  while (isAlive(child)) {
-    if (isBusy()) deadline = performance.now() + graceMs;
-    if (!isKilled && performance.now() > deadline) {
-      signalProcess(child, 'SIGKILL');
-      isKilled = true;
-    }
-    await pause(POLL_MS);
-  }
+  while (!(await waitUntil(() => !isAlive(child), { timeoutMs: graceMs, pollMs: POLL_MS, isBusy })))
+    signalProcess(child, 'SIGKILL');
 }

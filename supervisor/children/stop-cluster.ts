@@ -13,6 +13,7 @@ import { suggestRoot } from '../core/default-data.ts';
 import { isAlive, signalProcess } from '../core/process-identity.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { stopGraceMs } from '../core/stop-policy.ts';
+import { waitUntil } from '../core/wait.ts';
 import { areTasksStopping, ShutdownFollower } from './instance-shutdown.ts';
 import { assertNoOtherHost, findChildren, stopOrphans } from './orphans.ts';
 import { cleanUpTasks, listAgents, reportStopped, reportStoppedTasks } from './task-cleanup.ts';
@@ -90,11 +91,7 @@ export async function stopSupervisor(
   const { supervisor } = data.readProcesses();
   if (supervisor === undefined || !signalProcess(supervisor, signal)) return false;
   reporter.progress(`stopping the processes of ${data.path}`);
-  let deadline = performance.now() + SUPERVISOR_MS;
-  while (isAlive(supervisor) && performance.now() < deadline) {
-    if (areTasksStopping(data)) deadline = performance.now() + SUPERVISOR_MS;
-    await pause(POLL_MS);
-  }
-  if (isAlive(supervisor)) signalProcess(supervisor, 'SIGKILL');
+  const wait = { timeoutMs: SUPERVISOR_MS, pollMs: POLL_MS, isBusy: () => areTasksStopping(data) };
+  if (!(await waitUntil(() => !isAlive(supervisor), wait))) signalProcess(supervisor, 'SIGKILL');
   return true;
 }

@@ -5,6 +5,7 @@
 
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
+import { pluralize } from '#protocol/core/format.ts';
 import { formatForcedKill } from '#protocol/services/stop-policy.ts';
 import { readShutdownReport } from '#runtime/agent/host/shutdown-report.ts';
 import { spawnWithLog } from '#runtime/basics/log-file.ts';
@@ -84,9 +85,7 @@ export function reportStoppedTasks(
     const stopRecord = readShutdownReport(data.resolve(name));
     if (stopRecord !== undefined && stopRecord.atMs >= sinceMs) stoppedCount += stopRecord.ended;
   }
-  reporter.line(
-    `    ${stoppedCount} running ${stoppedCount === 1 ? 'task was' : 'tasks were'} stopped`,
-  );
+  reporter.line(`    ${pluralize(stoppedCount, 'running task was', 'running tasks were')} stopped`);
   if (stoppedCount > 0)
     reporter.line(
       '    tasks without --no-requeue start again, on another host or after the next start; "mesozoo kill TASK" cancels one',

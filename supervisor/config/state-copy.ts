@@ -14,12 +14,12 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { syncDirectorySync } from '#runtime/storage/blocking-files.ts';
 import { isOutOfSpace } from '#runtime/storage/out-of-space.ts';
 import { formatFileTime } from './replacement.ts';
 
 const PREFIX = 'before-migration-';
-const MIB = 1024 * 1024;
 /** For what the servers write when they start. */
 const RESERVE_BYTES = 16 * MIB;
 const PROGRESS_BYTES = 256 * MIB;

@@ -3,9 +3,9 @@
  * start or stop the process.
  */
 
-import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { waitUntil } from '../core/wait.ts';
 import {
   isRunning,
   type LocalCluster,
@@ -174,15 +174,12 @@ export async function removeMember(
 }
 
 async function waitUntilStopped({ data }: LocalCluster, coord: number): Promise<void> {
-  const deadlineMs = performance.now() + STOPPED_MS;
-  while (isRunning(data, coord)) {
-    if (performance.now() > deadlineMs)
-      throw new MesozooError(
-        'TIMEOUT',
-        `coord ${coord} is no longer a member, but its process has not exited yet`,
-      );
-    await pause(POLL_MS);
-  }
+  if (await waitUntil(() => !isRunning(data, coord), { timeoutMs: STOPPED_MS, pollMs: POLL_MS }))
+    return;
+  throw new MesozooError(
+    'TIMEOUT',
+    `coord ${coord} is no longer a member, but its process has not exited yet`,
+  );
 }
 
 /** Builds the new coord's `server.N` line with the host names that the other members use. */

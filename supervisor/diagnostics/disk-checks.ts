@@ -3,13 +3,12 @@ import { existsSync, globSync, statfsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { hostRemedies } from '#protocol/cluster/host-report.ts';
 import { formatMebibytes } from '#protocol/core/format.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { tryRead } from '#runtime/basics/try-read.ts';
 import { assessDisk, type DiskUse } from '#runtime/host-report/disks.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { isInMemory } from '../config/memory-disks.ts';
 import { error, ok, type Verdicts, warning } from './finding.ts';
-
-const MIB = 1024 * 1024;
 
 /** Returns one directory for each file system. Any in the data directory may be a disk of its own. */
 export function listDisks(data: DataDirectory): DiskUse[] {

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { readMissingLimits } from '#runtime/agent/cgroups/missing-limits.ts';
 import { findProgram } from '#runtime/agent/linux/programs.ts';
 import { version } from '#runtime/process/version.ts';
@@ -21,7 +22,6 @@ import { collectFindings, error, type Finding, ok, type Verdicts, warning } from
 import { checkPorts } from './port-checks.ts';
 import { describeClosedSandboxes, describeSettings } from './settings-checks.ts';
 
-const MIB = 1024 * 1024;
 const LOW_MEMORY_MIB = 256;
 const OPEN_FILES_MIN = 8192;
 const CLOCK_TOLERANCE_MS = 2_000;

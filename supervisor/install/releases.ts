@@ -19,6 +19,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatVersions } from '#protocol/core/formats.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { toExitCode } from '#runtime/process/exit-codes.ts';
 import { programSources } from '#runtime/process/programs.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
@@ -27,7 +28,6 @@ import { findAddonDirectories, packInstallation } from './archives.ts';
 import { CLI_FILE, getReleasePath, ownRoot } from './release-links.ts';
 
 const TEST_RUN_MS = 60_000;
-const MIB = 1024 * 1024;
 /** A staged release takes about seven times the size of its package. */
 const EXPANSION_MAX = 10;
 /** For the native programs, and for what the coords write meanwhile. */

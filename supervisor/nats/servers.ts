@@ -6,6 +6,7 @@ import { existsSync, rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { acceptsConnections } from '#runtime/basics/accepts-connections.ts';
 import type { Child } from '../children/child.ts';
+import { waitUntil } from '../core/wait.ts';
 import type { NatsConfiguration, NatsSection } from './configuration.ts';
 import {
   buildNatsServerCommand,
@@ -157,9 +158,6 @@ async function waitUntilListening(
   port: number,
   host?: string,
 ): Promise<void> {
-  const deadlineMs = performance.now() + START_MS;
-  while (child?.identity !== undefined && performance.now() < deadlineMs) {
-    if (await acceptsConnections(port, host)) break;
-    await pause(POLL_MS);
-  }
+  const isDone = () => child?.identity === undefined || acceptsConnections(port, host);
+  await waitUntil(isDone, { timeoutMs: START_MS, pollMs: POLL_MS });
 }

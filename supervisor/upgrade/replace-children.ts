@@ -10,6 +10,7 @@ import type { ClusterObserver, ObservedState } from '../cluster/observer.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { stopGraceMs } from '../core/stop-policy.ts';
+import { waitUntil } from '../core/wait.ts';
 
 const POLL_MS = 50;
 export const serverKinds = ['coord', 'master', 'agent'] as const;
@@ -89,15 +90,13 @@ async function awaitRegistrations(
   { host, observer, stopping, timeoutMs }: ReplacementDeps,
   agents: readonly Child[],
 ): Promise<void> {
+  if (observer === undefined) return;
   const expected = agents.filter(({ isAdopted }) => isAdopted).length;
-  const untilMs = performance.now() + timeoutMs / 4;
-  while (observer !== undefined && performance.now() < untilMs) {
-    const active = (await observer.observe()).agents.filter(
+  const areRegistered = async () =>
+    (await observer.observe()).agents.filter(
       ({ agentId, state }) => state === 'active' && host.isLocalAgent(agentId),
-    );
-    if (active.length >= expected) return;
-    await pause(POLL_MS, undefined, { signal: stopping });
-  }
+    ).length >= expected;
+  await waitUntil(areRegistered, { timeoutMs: timeoutMs / 4, pollMs: POLL_MS, signal: stopping });
 }
 
 export function isLeader(child: Child, state: ObservedState | undefined): boolean {

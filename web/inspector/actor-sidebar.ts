@@ -1,7 +1,7 @@
 /** The list of actors, grouped by kind, with its filter. */
 
 import type { VNode } from 'preact';
-import { formatDuration } from '../../protocol/core/format.ts';
+import { formatDuration, pluralize } from '../../protocol/core/format.ts';
 import * as store from '../live/store.ts';
 import type { GroupRow, ListRow } from '../model/actor-list.ts';
 import { openAtOnceMax } from '../model/actor-list.ts';
@@ -65,8 +65,7 @@ export function ActorSidebar(): VNode {
   `;
 }
 
-const formatActorCount = (total: number) =>
-  `${total.toLocaleString('en')} ${total === 1 ? 'actor' : 'actors'}`;
+const formatActorCount = (total: number) => pluralize(total.toLocaleString('en'), 'actor');
 
 const getRowId = (sessionId: string) => `actor-${sessionId}`;
 

@@ -1,5 +1,6 @@
 /** Banners for a lost connection, server warnings and dropped events. */
 import type { VNode } from 'preact';
+import { pluralize } from '../../protocol/core/format.ts';
 import * as store from '../live/store.ts';
 import { html } from '../ui/html.ts';
 
@@ -37,7 +38,7 @@ export function Notices(): VNode {
         dropped > 0 &&
         html`<div class="notice is-quiet">
           <span>
-            ${dropped.toLocaleString('en')} ${dropped === 1 ? 'event was' : 'events were'} dropped
+            ${pluralize(dropped.toLocaleString('en'), 'event was', 'events were')} dropped
             because of overload. Each actor's state is corrected by its next event.
           </span>
           <button

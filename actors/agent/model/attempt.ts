@@ -8,6 +8,7 @@
 import type { attemptMachine } from '#machines/agent/attempt.ts';
 import type { MasterMessages } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { NOTHING, type Resources } from '#protocol/resources/resources.ts';
 import { formatForcedKill } from '#protocol/services/stop-policy.ts';
 import { getTaskGraceMs } from '#protocol/tasks/spec/task-info.ts';
@@ -17,8 +18,6 @@ import type { ProcessEnd } from '../../ports/processes.ts';
 import type { Moment } from './run-time.ts';
 import type { Status, Stopping } from './status.ts';
 import type { AssignedTask } from './task.ts';
-
-const MIB = 1024 * 1024;
 
 /**
  * An executor's identifier for a started attempt, opaque to all other code. Plain data for the

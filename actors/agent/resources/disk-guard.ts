@@ -6,6 +6,8 @@
  * Size alone proves nothing: a large task may write little while another program fills the disk.
  * So an attempt is stopped only for its measured growth.
  */
+
+import { MIB } from '#protocol/core/units.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import type { Processes } from '../../ports/processes.ts';
 import type { DiskSpace, TaskFiles } from '../../ports/task-files.ts';
@@ -14,7 +16,6 @@ import { type Attempt, isLive } from '../model/attempt.ts';
 import { getDiskLimit } from './disk-limits.ts';
 import type { SandboxGarbageCollector } from './sandbox-gc.ts';
 
-const MIB: number = 1024 * 1024;
 /** The next check comes before a writer of this speed could use up the free space. */
 const FASTEST_BYTES_PER_MS: number = 4 * MIB;
 const CHECK_MIN_MS: number = 50;

@@ -2,12 +2,13 @@
  * Kills attempts whose sandbox exceeds their `disk` allocation. Attempts without one are not
  * measured.
  */
+
+import { MIB } from '#protocol/core/units.ts';
 import type { Clock } from '../../ports/actor.ts';
 import type { Processes } from '../../ports/processes.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
 import { type Attempt, isLive } from '../model/attempt.ts';
 
-const MIB = 1024 * 1024;
 /** Allows for the agent's own files in a sandbox. */
 const ALLOWANCE_BYTES = 128 * 1024;
 /**

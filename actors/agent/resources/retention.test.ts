@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { DAY_MS } from '#protocol/tasks/history-api.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
 import type { TaskFiles } from '../../ports/task-files.ts';
 import { AgentWorld } from '../testing/world.ts';
 

@@ -4,12 +4,11 @@
 
 import type { AgentMessages } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
+import { MIB } from '#protocol/core/units.ts';
 import type { Clock } from '../../ports/actor.ts';
 import { type Attempt, isRevocable } from '../model/attempt.ts';
 import type { AttemptControl } from '../model/attempt-control.ts';
 import type { Status } from '../model/status.ts';
-
-const MIB = 1024 * 1024;
 
 export type UsageReport = Pick<
   AgentMessages['usage'],

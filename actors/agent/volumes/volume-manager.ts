@@ -4,6 +4,7 @@
  */
 
 import { UNLIMITED_SIZE } from '#protocol/cluster/volume-usage.ts';
+import { MIB } from '#protocol/core/units.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
 import type { LaunchFailure } from '../../ports/processes.ts';
 import type { VolumeDirectories } from '../../ports/volume-directories.ts';
@@ -13,7 +14,6 @@ import { getTaskAccount } from '../model/task.ts';
 import { SHARED_PREFIX } from './task-volumes.ts';
 import { VolumeReceiver } from './volume-receiver.ts';
 
-const MIB = 1024 * 1024;
 const POLL_MS = 5_000;
 const PREDECESSOR_POLL_MS = 100;
 /**

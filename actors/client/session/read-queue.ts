@@ -9,15 +9,14 @@ import { isTransient, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { refuseMessage } from '#protocol/nats/payload-sizes.ts';
 import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
-import type { Call, Outcome } from '../request-multiplexer.ts';
+import type { Outcome } from '../request-multiplexer.ts';
 import type { NodeEvent } from '../watches/watch-table.ts';
 import {
-  backoffMs,
   isSessionGone,
   type QueueSession,
   READS_IN_FLIGHT_MAX,
-  RETRY_MIN_MS,
   type Settle,
+  Transmission,
 } from './request-queue.ts';
 
 interface Read {
@@ -28,10 +27,7 @@ interface Read {
   readonly after: number;
   deadlineAtMs: number;
   payload: Uint8Array | undefined;
-  call: Call | undefined;
-  sentAtMs: number;
-  retryAtMs: number;
-  attempts: number;
+  readonly transmission: Transmission;
   lastError: MesozooError | undefined;
   /** Events for the read's path that arrived while it was in flight. */
   overtakenBy: NodeEvent[];
@@ -56,7 +52,7 @@ export class ReadQueue {
 
   get oldestSentAtMs(): number | undefined {
     // A `reconfig` may take long at a healthy owner, which must not count as stuck for that.
-    for (const read of this.inFlight) if (!mayTakeEffect(read)) return read.sentAtMs;
+    for (const read of this.inFlight) if (!mayTakeEffect(read)) return read.transmission.sentAtMs;
     return undefined;
   }
 
@@ -81,10 +77,7 @@ export class ReadQueue {
           ? Number.POSITIVE_INFINITY
           : this.session.nowMs() + options.deadlineMs,
       payload: undefined,
-      call: undefined,
-      sentAtMs: 0,
-      retryAtMs: 0,
-      attempts: 0,
+      transmission: new Transmission(),
       lastError: undefined,
       overtakenBy: [],
     });
@@ -106,18 +99,12 @@ export class ReadQueue {
   }
 
   handleAttached(): void {
-    for (const read of this.inFlight) {
-      read.attempts = 0;
-      this.send(read);
-    }
+    for (const read of this.inFlight) this.send(read);
     this.pump();
   }
 
   handleDetached(): void {
-    for (const read of this.inFlight) {
-      read.call?.end();
-      read.call = undefined;
-    }
+    for (const read of this.inFlight) read.transmission.end();
   }
 
   tick(): void {
@@ -131,7 +118,7 @@ export class ReadQueue {
     }
     for (const read of this.inFlight) {
       if (read.deadlineAtMs <= nowMs) expired.push(read);
-      else if (read.retryAtMs <= nowMs) this.send(read);
+      else if (read.transmission.retryAtMs <= nowMs) this.send(read);
     }
     for (const read of expired) {
       const error =
@@ -157,7 +144,7 @@ export class ReadQueue {
     this.waiting.clear();
     this.inFlight.clear();
     for (const read of all) {
-      read.call?.end();
+      read.transmission.end();
       // A `reconfig` that was sent may still be applied, so its error must be an indefinite one.
       const failure = mayTakeEffect(read) ? new MesozooError('CONNECTION_LOST') : error();
       read.settle({ ok: false, error: failure }, []);
@@ -173,19 +160,13 @@ export class ReadQueue {
     if (read.payload.length > payloadBytesMax) {
       // The next tick fails the read, because a result is never delivered within its request.
       read.lastError = refuseMessage('the request', read.payload.length, payloadBytesMax);
-      read.sentAtMs = nowMs;
+      read.transmission.sentAtMs = nowMs;
       read.deadlineAtMs = nowMs;
       return;
     }
-    if (read.call === undefined) {
-      read.sentAtMs = nowMs;
-      read.call = this.session.requests.open((outcome) => this.receive(read, outcome), {
-        expectMore: true,
-      });
-    }
-    read.attempts += 1;
-    read.retryAtMs = nowMs + backoffMs(this.session.resendMs, read.attempts);
-    read.call.send(subject, read.payload);
+    read.transmission.send(this.session, subject, read.payload, (outcome) =>
+      this.receive(read, outcome),
+    );
   }
 
   private receive(read: Read, outcome: Outcome): void {
@@ -209,14 +190,14 @@ export class ReadQueue {
     // this error if the deadline passes first.
     if (isTransient(error) && !mayTakeEffect(read)) {
       read.lastError = error;
-      read.retryAtMs = this.session.nowMs() + backoffMs(RETRY_MIN_MS, read.attempts);
+      read.transmission.retrySoon(this.session.nowMs());
       return;
     }
     this.finish(read, { ok: false, error });
   }
 
   private finish(read: Read, result: Parameters<Settle>[0]): void {
-    read.call?.end();
+    read.transmission.end();
     this.inFlight.delete(read);
     read.settle(result, read.overtakenBy);
     this.pump();

@@ -1,12 +1,12 @@
 /**
- * What the read queue and the write queue share: their view of the session, and the classification
- * of errors.
+ * What the read queue and the write queue share: their view of the session, the classification of
+ * errors, and the resending of a request.
  */
 import type { ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
 import type { Logger } from '../../ports/actor.ts';
 import type { Result } from '../contract.ts';
-import type { RequestMultiplexer } from '../request-multiplexer.ts';
+import type { Call, Outcome, RequestMultiplexer } from '../request-multiplexer.ts';
 
 export type Settle = (result: Result<Record<string, unknown>>) => void;
 
@@ -33,9 +33,46 @@ export function isSessionGone(error: MesozooError): boolean {
   return sessionGoneErrors.has(error.code);
 }
 
-export const RETRY_MIN_MS = 100;
+const RETRY_MIN_MS = 100;
 /** Limits the load that one session puts on its owner. Further reads wait in the client. */
 export const READS_IN_FLIGHT_MAX = 256;
+
+/** The copies of one request that went to the current owner. They share one call. */
+export class Transmission {
+  /** When the first copy was sent. */
+  sentAtMs = 0;
+  retryAtMs = 0;
+  private attempts = 0;
+  private call: Call | undefined;
+
+  send(
+    session: QueueSession,
+    subject: string,
+    payload: Uint8Array,
+    receive: (outcome: Outcome) => void,
+  ): void {
+    const nowMs = session.nowMs();
+    if (this.call === undefined) {
+      this.sentAtMs = nowMs;
+      this.call = session.requests.open(receive, { expectMore: true });
+    }
+    this.attempts += 1;
+    this.retryAtMs = nowMs + backoffMs(session.resendMs, this.attempts);
+    this.call.send(subject, payload);
+  }
+
+  /** After a transient error, the next copy is due sooner than after silence. */
+  retrySoon(nowMs: number): void {
+    this.retryAtMs = nowMs + backoffMs(RETRY_MIN_MS, this.attempts);
+  }
+
+  /** Ignores all further replies. The next copy counts as the first. */
+  end(): void {
+    this.call?.end();
+    this.call = undefined;
+    this.attempts = 0;
+  }
+}
 
 /** 1×, 2×, then 4× the base. */
 export function backoffMs(baseMs: number, attempts: number): number {

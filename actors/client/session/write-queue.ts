@@ -15,14 +15,13 @@ import { assert, type ErrorCode, isTransient, MesozooError } from '#protocol/cor
 import { limits } from '#protocol/core/limits.ts';
 import { refuseMessage } from '#protocol/nats/payload-sizes.ts';
 import type { ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
-import type { Call, Outcome } from '../request-multiplexer.ts';
+import type { Outcome } from '../request-multiplexer.ts';
 import {
-  backoffMs,
   isSessionGone,
   type QueueSession,
   READS_IN_FLIGHT_MAX,
-  RETRY_MIN_MS,
   type Settle,
+  Transmission,
 } from './request-queue.ts';
 
 interface Write {
@@ -35,10 +34,7 @@ interface Write {
   /** The result is known, but an empty multi must still consume the number. */
   isFillingGap: boolean;
   payload: Uint8Array | undefined;
-  call: Call | undefined;
-  firstSentAtMs: number;
-  retryAtMs: number;
-  attempts: number;
+  readonly transmission: Transmission;
 }
 
 /**
@@ -99,7 +95,7 @@ export class WriteQueue {
   /** When the oldest unanswered write was first sent to the current owner. */
   get oldestSentAtMs(): number | undefined {
     const [oldest] = this.inFlight.values();
-    return oldest?.firstSentAtMs;
+    return oldest?.transmission.sentAtMs;
   }
 
   add(name: ZnodeRequestName, request: object, settle: Settle): void {
@@ -112,10 +108,7 @@ export class WriteQueue {
       result: undefined,
       isFillingGap: false,
       payload: undefined,
-      call: undefined,
-      firstSentAtMs: 0,
-      retryAtMs: 0,
-      attempts: 0,
+      transmission: new Transmission(),
     });
     this.pump();
   }
@@ -126,26 +119,20 @@ export class WriteQueue {
       lastWriteNumber >= this.answeredUpTo,
       `the quorum reports ${lastWriteNumber} as the session's last write, but write ${this.answeredUpTo} was already answered`,
     );
-    for (const write of this.inFlight.values()) {
-      write.attempts = 0;
-      if (isPending(write)) this.send(write);
-    }
+    for (const write of this.inFlight.values()) if (isPending(write)) this.send(write);
     this.pump();
   }
 
   /** Ignores any further replies from the previous owner. */
   handleDetached(): void {
-    for (const write of this.inFlight.values()) {
-      write.call?.end();
-      write.call = undefined;
-    }
+    for (const write of this.inFlight.values()) write.transmission.end();
   }
 
   /** Resends writes whose retry time has passed. */
   tick(): void {
     const nowMs = this.session.nowMs();
     for (const write of this.inFlight.values())
-      if (isPending(write) && write.retryAtMs <= nowMs) this.send(write);
+      if (isPending(write) && write.transmission.retryAtMs <= nowMs) this.send(write);
   }
 
   /** Fails all writes. `error` is called for each, with whether it had been sent. */
@@ -155,7 +142,7 @@ export class WriteQueue {
     const waiting = this.waiting.toArray();
     this.waiting.clear();
     for (const write of sent) {
-      write.call?.end();
+      write.transmission.end();
       write.settle(write.result ?? { ok: false, error: error(true) });
     }
     for (const write of waiting) write.settle({ ok: false, error: error(false) });
@@ -178,7 +165,6 @@ export class WriteQueue {
   private send(write: Write): void {
     const subject = this.session.subject(write.name);
     if (subject === undefined) return;
-    const nowMs = this.session.nowMs();
     const wasSent = write.payload !== undefined;
     write.payload ??= this.session.encode(write.name, write.request, write.number);
     const { payloadBytesMax } = this.session;
@@ -188,15 +174,9 @@ export class WriteQueue {
       this.fillGap(write, wasSent ? new MesozooError('CONNECTION_LOST', error.message) : error);
       return;
     }
-    if (write.call === undefined) {
-      write.firstSentAtMs = nowMs;
-      write.call = this.session.requests.open((outcome) => this.receive(write, outcome), {
-        expectMore: true,
-      });
-    }
-    write.attempts += 1;
-    write.retryAtMs = nowMs + backoffMs(this.session.resendMs, write.attempts);
-    write.call.send(subject, write.payload);
+    write.transmission.send(this.session, subject, write.payload, (outcome) =>
+      this.receive(write, outcome),
+    );
   }
 
   private receive(write: Write, outcome: Outcome): void {
@@ -234,27 +214,26 @@ export class WriteQueue {
     const nowMs = this.session.nowMs();
     // The owner has got this write, but an earlier one was lost or refused.
     if (error.code === 'SEQUENCE_GAP') {
-      write.retryAtMs = nowMs + GAP_RESEND_MIN_MS;
+      write.transmission.retryAtMs = nowMs + GAP_RESEND_MIN_MS;
       if (nowMs - this.gapResentAtMs < GAP_RESEND_MIN_MS) return;
       this.gapResentAtMs = nowMs;
       for (const each of this.inFlight.values()) if (isPending(each)) this.send(each);
       return;
     }
     if (isTransient(error)) {
-      write.retryAtMs = nowMs + backoffMs(RETRY_MIN_MS, write.attempts);
+      write.transmission.retrySoon(nowMs);
       return;
     }
     if (!write.isFillingGap) this.fillGap(write, error);
     // A fault in the owner or an undecodable reply does not show whether the number was consumed.
-    else if (error.code === 'INTERNAL')
-      write.retryAtMs = nowMs + backoffMs(RETRY_MIN_MS, write.attempts);
+    else if (error.code === 'INTERNAL') write.transmission.retrySoon(nowMs);
     // An empty multi cannot fail, so this is a cached reply: the tree had rejected the original
     // write.
     else this.complete(write, { ok: false, error });
   }
 
   private complete(write: Write, result: Parameters<Settle>[0]): void {
-    write.call?.end();
+    write.transmission.end();
     write.isFillingGap = false;
     // After `fillGap` the caller gets the original error, and not the result of the empty multi.
     write.result ??= result;
@@ -277,12 +256,10 @@ export class WriteQueue {
     });
     write.result = { ok: false, error };
     write.isFillingGap = true;
-    write.attempts = 0;
     write.name = 'multi';
     write.request = { operations: [] };
     write.payload = undefined;
-    write.call?.end();
-    write.call = undefined;
+    write.transmission.end();
     this.send(write);
   }
 }

@@ -9,6 +9,7 @@
 import type { Metrics, Ratios } from '#protocol/cluster/cluster-api.ts';
 import type { Minute } from '#protocol/cluster/overview-api.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { MINUTE_MS } from '#protocol/core/units.ts';
 import {
   add,
   dominantShare,
@@ -30,7 +31,6 @@ import {
 import { type Capacity, computeRatios } from './ratios.ts';
 import { ALL, computeUsage, type Kind, type UsageDeps, usageKey } from './usage.ts';
 
-const MINUTE_MS = 60_000;
 const SAMPLE_INTERVAL_MS = 1_000;
 /**
  * The sampling interval grows by this much per agent and offer; sampling costs one or two

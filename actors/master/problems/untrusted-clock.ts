@@ -1,5 +1,5 @@
 import type { Problem } from '#protocol/cluster/problems.ts';
-import { DAY_MS } from '#protocol/tasks/history-api.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
 import type { TrustedClock } from '../../ports/actor.ts';
 
 /** Reports a large step of the leader's clock that no other host has confirmed. */

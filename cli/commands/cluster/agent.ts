@@ -10,7 +10,7 @@ import {
 } from '#protocol/cluster/agent-api.ts';
 import { formatVolumeName } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { formatDuration } from '#protocol/core/format.ts';
+import { formatDuration, pluralize } from '#protocol/core/format.ts';
 import { findAgent, listAgents } from '../../core/agent-lookup.ts';
 import { parseSecondsOption } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
@@ -223,12 +223,10 @@ function formatDrainStatus(agent: AgentEntry, context: Context): string {
   const parts = ['is draining'];
   const tasks = attempts - serviceInstances;
   if (tasks > 0)
-    parts.push(
-      `${tasks} ${tasks === 1 ? 'task' : 'tasks'} ${formatTimeLeft(drain?.untilMs, context)}`,
-    );
+    parts.push(`${pluralize(tasks, 'task')} ${formatTimeLeft(drain?.untilMs, context)}`);
   if (serviceInstances > 0)
     parts.push(
-      `${serviceInstances} service ${serviceInstances === 1 ? 'instance' : 'instances'} will stop as availability allows (see: mesozoo service status NAME)`,
+      `${pluralize(serviceInstances, 'service instance')} will stop as availability allows (see: mesozoo service status NAME)`,
     );
   if (drain?.acceptsTasks)
     parts.push('tasks whose time limit ends before the deadline may still start');

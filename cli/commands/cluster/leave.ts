@@ -8,7 +8,7 @@ import { type Command, Option } from 'commander';
 import type { HostView, HostVolumes } from '#protocol/cluster/host-api.ts';
 import { formatVolumeList, formatVolumeName } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { formatMebibytes } from '#protocol/core/format.ts';
+import { formatMebibytes, pluralize } from '#protocol/core/format.ts';
 import { stopCluster } from '#supervisor/children/stop-cluster.ts';
 import type { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { resolveDataDirectory } from '#supervisor/config/options.ts';
@@ -227,7 +227,7 @@ function formatProgress({
   problem,
 }: Pick<HostView, 'tasks' | 'problem'>): string | undefined {
   if (problem !== undefined || tasks === 0) return problem;
-  return `waiting for ${tasks} ${tasks === 1 ? 'task' : 'tasks'} to end (--now does not wait; for services, see mesozoo service status)`;
+  return `waiting for ${pluralize(tasks, 'task')} to end (--now does not wait; for services, see mesozoo service status)`;
 }
 
 function onlyChanges(reportProgress: (text: string) => void): (text: string | undefined) => void {

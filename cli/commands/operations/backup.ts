@@ -4,6 +4,7 @@ import { accessSync, constants, mkdirSync, rmSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { pluralize } from '#protocol/core/format.ts';
 import { formatReleaseCommand } from '#protocol/tasks/hold-causes.ts';
 import { type Manifest, readBackup } from '#supervisor/backup/backup-file.ts';
 import { ComposeVolumes, resolveClusterData } from '#supervisor/backup/compose-volumes.ts';
@@ -106,7 +107,7 @@ Examples:
           ? 'docker compose up --detach --wait'
           : `mesozoo up --data ${formatPath(data.path)}`;
       const text = `restored the state of ${formatLocalTime(content.manifest.createdAtMs)}
-${heldTasks} unfinished ${heldTasks === 1 ? 'task is' : 'tasks are'} held, and so are overdue runs of schedules, because they may have run since.
+${pluralize(heldTasks, 'unfinished task is', 'unfinished tasks are')} held, and so are overdue runs of schedules, because they may have run since.
 Start the cluster with "${start}". Then "mesozoo ps" lists them, and "${formatReleaseCommand('restore')}" lets them run.`;
       print(platform, options, text, { data: data.path, coords, zxid, heldTasks });
     });

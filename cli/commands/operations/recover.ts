@@ -1,6 +1,7 @@
 /** `mesozoo recover`: rebuilds a quorum from the coords of this host. */
 
 import type { Command } from 'commander';
+import { pluralize } from '#protocol/core/format.ts';
 import { formatReleaseCommand } from '#protocol/tasks/hold-causes.ts';
 import { ComposeVolumes, resolveClusterData } from '#supervisor/backup/compose-volumes.ts';
 import { type RecoveryPlan, recoverQuorum } from '#supervisor/backup/recover.ts';
@@ -60,7 +61,7 @@ function formatPlan(plan: RecoveryPlan): string {
     '  - All sessions end, with their ephemeral znodes and locks.',
     `  - New coords (${plan.newCoords.join(', ')}) replace the old ones (${plan.oldCoords.join(', ')}).`,
     heldTasks > 0 &&
-      `  - ${heldTasks} unfinished ${heldTasks === 1 ? 'task is' : 'tasks are'} held, unless still running, because the lost writes may have started them. "${formatReleaseCommand('restore')}" lets them run.`,
+      `  - ${pluralize(heldTasks, 'unfinished task is', 'unfinished tasks are')} held, unless still running, because the lost writes may have started them. "${formatReleaseCommand('restore')}" lets them run.`,
     removedHosts.length > 0 &&
       `  - These hosts are removed, and must join again: ${removedHosts.join(', ')}. Make sure that they are stopped.`,
   ]

@@ -4,12 +4,11 @@
 
 import type { Command } from 'commander';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
+import { MIB } from '#protocol/core/units.ts';
 import type { HistoryView } from '#protocol/tasks/history-api.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatTable } from '../../format/table.ts';
-
-const MIB = 1024 * 1024;
 
 export function defineHistory(command: Command, deps: CommandDeps): void {
   command

@@ -2,7 +2,8 @@
 
 import { type Command, Option } from 'commander';
 import { formatDuration } from '#protocol/core/format.ts';
-import { addUsageRecords, DAY_MS, type Usage, type UsageRow } from '#protocol/tasks/history-api.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
+import { addUsageRecords, type Usage, type UsageRow } from '#protocol/tasks/history-api.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { readAllPages } from '#runtime/nats/pages.ts';
 import { exitCodes } from '../../core/exit-codes.ts';

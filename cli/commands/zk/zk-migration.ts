@@ -2,6 +2,7 @@
 
 import { basename } from 'node:path';
 import type { Command } from 'commander';
+import { pluralize } from '#protocol/core/format.ts';
 import type { Summary } from '#supervisor/migration/zookeeper-state.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { DATA_OPTION } from '../../core/options.ts';
@@ -108,5 +109,5 @@ export function addMigration(zk: Command, deps: CommandDeps): void {
 }
 
 function formatSummary(verb: string, { znodes, sessions, lastZxid }: Summary): string {
-  return `${verb} ${znodes} znodes and ${sessions} session${sessions === 1 ? '' : 's'}, up to zxid 0x${lastZxid.toString(16)}`;
+  return `${verb} ${znodes} znodes and ${pluralize(sessions, 'session')}, up to zxid 0x${lastZxid.toString(16)}`;
 }

@@ -1,6 +1,7 @@
 /** The keys of a Compose service that say when it starts and stops, and what it may use. */
 import { constants } from 'node:os';
 import { z } from 'zod';
+import { MIB } from '#protocol/core/units.ts';
 import { UNLIMITED } from '#protocol/tasks/spec/task-limits.ts';
 import { placement, translatePlacement } from './placement.ts';
 import {
@@ -15,7 +16,6 @@ import {
   toServiceName,
 } from './rule.ts';
 
-const MIB = 1024 * 1024;
 /** Small enough for twenty instances on one cpu. These amounts limit nothing. */
 const DEFAULT_RESOURCES = { cpus: 0.05, mem: 32 };
 /** Docker's default. */

@@ -5,6 +5,7 @@
  */
 import { z } from 'zod';
 import { orAuto } from '../../core/auto.ts';
+import { DAY_SECONDS } from '../../core/units.ts';
 import { checkTypes, findPortKind, type PortKind, probeKinds } from './check-kinds.ts';
 import { text, unlessEmpty } from './process-text.ts';
 
@@ -81,7 +82,6 @@ export const checkInfo = z
 
 // ── In task requests ────────────────────────────────────────────────────────────────────────────────────────
 
-const DAY_SECONDS = 86_400;
 const taskPort = z
   .union([port, z.string().regex(/^PORT\d{1,3}$/)], {
     error: "expected a port number, or PORT0, PORT1, … for the task's allocated ports",

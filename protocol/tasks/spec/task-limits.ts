@@ -3,6 +3,7 @@
  */
 import { z } from 'zod';
 import { limits } from '../../core/limits.ts';
+import { MIB } from '../../core/units.ts';
 
 /** The spelling in Mesos' JSON. */
 export const UNLIMITED = 'Infinity';
@@ -62,8 +63,6 @@ export function validateLimits(
     `the limit of ${name} (${maxima[name]}) is below the requested amount (${resources[name]}): raise the limit, or request less`
   );
 }
-
-const MIB = 1024 * 1024;
 
 /**
  * The supported rlimits (setrlimit(2)), by their field in a request's `limits`. `type` is Mesos'

@@ -12,6 +12,7 @@ import { basename, join } from 'node:path';
 import type { Capability } from '#actors/agent/model/capabilities.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { anyText, list, parseChecked, table } from '#protocol/core/checks.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { tryReadText } from '../../basics/try-read.ts';
 import { replaceFileSync } from '../../storage/blocking-files.ts';
 import type { NamedFields } from '../wrapper/request.ts';
@@ -37,7 +38,6 @@ import {
   type Settings,
 } from './settings.ts';
 
-const MIB = 1024 * 1024;
 /** The processes and threads that tasks must leave to the servers under a common limit. */
 const PROCESSES_RESERVED = 256;
 /** Above this part of the memory of all tasks, more of them would soon be killed. */

@@ -1,9 +1,9 @@
 /** Makes the kernel kill tasks before servers when memory runs out. This needs no privilege. */
 import { totalmem } from 'node:os';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { read } from './files.ts';
 
-const MIB = 1024 * 1024;
 const ADJUSTMENT_MAX = 1000;
 const DISTANCE_FROM_AGENT_MIN = 250;
 const agentAdjustment = Math.max(0, Number(read('/proc/self/oom_score_adj')));

@@ -4,6 +4,7 @@
  */
 import { statSync } from 'node:fs';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
+import { MIB } from '#protocol/core/units.ts';
 import type { Allowance } from './allowance.ts';
 import { buildDeviceProgram, DEVICE_PROGRAM, type Device } from './device-program.ts';
 
@@ -11,7 +12,6 @@ export type Version = 1 | 2;
 /** Control files and their values, in write order. Each file name begins with its controller. */
 export type Settings = readonly (readonly [file: string, value: string | number])[];
 
-const MIB = 1024 * 1024;
 /** At least one page on every architecture: a smaller limit would be rounded down to zero. */
 const MEMORY_BYTES_MIN = 64 * 1024;
 const PERIOD_MICROSECONDS = 100_000;

@@ -10,6 +10,7 @@ import { chown, mkdir, readdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { LaunchFailure } from '#actors/ports/processes.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { getUriFileName, parseUri, type Uri } from '#protocol/tasks/spec/uris.ts';
 import { makeTraversable } from '../../storage/traversable.ts';
 import { toFileError } from '../file-readers/file-errors.ts';
@@ -20,7 +21,6 @@ import { FetchCache } from './cache.ts';
 import { type FetchSettings, FIRST_DESCRIPTOR, type Item } from './job.ts';
 import { WorkerPool } from './worker-pool.ts';
 
-const MIB = 1024 * 1024;
 const URI_DISPLAY_LENGTH_MAX = 300;
 
 export interface FetchLimits {

@@ -4,8 +4,7 @@
  */
 import { statfsSync } from 'node:fs';
 import type { DiskSpace } from '#actors/ports/task-files.ts';
-
-const GIB = 1024 ** 3;
+import { GIB } from '#protocol/core/units.ts';
 
 interface MeasuredSpace extends DiskSpace {
   /**

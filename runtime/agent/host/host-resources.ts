@@ -1,10 +1,10 @@
 /** Detects an agent's default resources: what the host and its cgroups allow, minus a reserve for the system. */
 import { statfsSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
+import { MIB } from '#protocol/core/units.ts';
 import type { PortRange, Resources } from '#protocol/resources/resources.ts';
 import type { Allowance } from '../cgroups/allowance.ts';
 
-const MIB = 1024 * 1024;
 /**
  * As in Mesos, 1 GiB of memory and 5 GiB of disk are reserved, or half of the total if that is
  * less.

@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import { TASK_TOKEN_VARIABLE } from '#protocol/agents/task-relay.ts';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { GANG_SECRET_VARIABLE, SRUN_VARIABLE } from '#protocol/tasks/spec/mpi.ts';
 import { MEMBERSHIP_VARIABLE } from '../../auth/membership.ts';
 import type { CgroupRequest } from '../cgroups/cgroup-manager.ts';
@@ -20,7 +21,6 @@ const CLI = join(import.meta.dirname, '../../../cli/mesozoo');
 const SRUN = join(import.meta.dirname, '../../../cli/slurm/bin/srun');
 /** Set on an agent-only host. The file names the cluster's servers, for commands that tasks run. */
 const membershipFile = process.env[MEMBERSHIP_VARIABLE];
-const MIB = 1024 * 1024;
 /** The limit for one argument or variable, including its NUL: MAX_ARG_STRLEN in execve(2). */
 const STRING_BYTES_MAX = 128 * 1024;
 /** The resource numbers are those of asm-generic/resource.h. */

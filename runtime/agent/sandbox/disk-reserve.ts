@@ -17,13 +17,13 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { JOURNAL_FILE } from '#actors/agent/checkpoint/journal.ts';
 import type { Logger } from '#actors/ports/actor.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { measureDirectories } from '../host/disk-usage.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
 import { runProgram } from '../wrapper/launcher.ts';
 import { getWorkDirectory, listSandboxes } from './layout.ts';
 import { findStarted, readEnd } from './runs.ts';
 
-const MIB = 1024 * 1024;
 const RESERVE_BYTES = 4 * MIB;
 const FULL_BELOW_BYTES = MIB;
 /** More than the reserve, so that its release does not end the fault. */

@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
 import { silentLog } from '#actors/testing/silent-log.ts';
-import { DAY_MS } from '#protocol/tasks/history-api.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
 import { buildWrapperRequest } from '../processes/launch-request.ts';
 import { LinuxProcesses } from '../processes/processes.ts';
 import { OutputRotator } from '../rotation/rotation.ts';

@@ -1,7 +1,7 @@
 /** Describes, for a task's owner, the limit that its command exceeded. */
 import type { Limitation } from '#actors/ports/processes.ts';
+import { MIB } from '#protocol/core/units.ts';
 
-const MIB = 1024 * 1024;
 /** cgroup v1 reports "no limit" as a number near 2^63. */
 const NO_LIMIT_BYTES = 2 ** 60;
 

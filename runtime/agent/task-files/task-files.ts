@@ -16,6 +16,7 @@ import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { detectFormat } from '#protocol/core/codec.ts';
 import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { MIB } from '#protocol/core/units.ts';
 import type { CallReply } from '#protocol/nats/calls.ts';
 import { isReplySubject, type Subjects } from '#protocol/nats/subjects.ts';
 import { finishPattern } from '#protocol/tasks/spec/file-patterns.ts';
@@ -56,7 +57,6 @@ import { RevocationChecker } from './revocation-checker.ts';
 import { createSandboxFiles } from './sandbox-files.ts';
 import { FileServer, type ServerDeps } from './server.ts';
 
-const MIB = 1024 * 1024;
 const IMAGES_QUERY_TIMEOUT_MS = 5_000;
 const statuses: Partial<Record<ErrorCode, number>> = {
   AUTH_FAILED: 403,

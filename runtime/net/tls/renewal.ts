@@ -2,9 +2,9 @@
 import { generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
 import { tryRead } from '../../basics/try-read.ts';
 
-const DAY_MS = 86_400_000;
 const DEFAULT_DAYS = 90;
 /** Apple's systems reject server certificates that are valid for much longer. */
 const DAYS_MAX = 730;

@@ -7,13 +7,13 @@
  * which names the boot, the network namespace and the path of the data directory.
  */
 import { EventEmitter, once } from 'node:events';
-import { setTimeout as pause } from 'node:timers/promises';
 import { BoundedMap } from '#actors/shared/bounded-map.ts';
 import { createDuplicateError, formatLocation } from '#protocol/cluster/duplicates.ts';
 import { pack } from '#protocol/core/codec.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { DataDirectory } from '../../config/data-directory.ts';
+import { waitUntil } from '../../core/wait.ts';
 import { readEnrollment } from '../model/enrollment.ts';
 import type { Host } from '../model/registry.ts';
 import { type Claimant, LONG_POLL_MS } from './api.ts';
@@ -80,10 +80,9 @@ export class ClaimArbiter {
     // before its reboot. We end its poll: only one that still runs sends another.
     if (isRecent && last.incarnation !== newcomer.incarnation) {
       this.challenges.emit(publicKey);
-      for (let waitedMs = 0; waitedMs < ANSWER_TIMEOUT_MS; waitedMs += POLL_MS) {
-        await pause(POLL_MS);
-        if (this.sightings.get(publicKey) !== last) return this.sightings.get(publicKey)!;
-      }
+      const hasPolled = () => this.sightings.get(publicKey) !== last;
+      if (await waitUntil(hasPolled, { timeoutMs: ANSWER_TIMEOUT_MS, pollMs: POLL_MS }))
+        return this.sightings.get(publicKey)!;
     }
     // Only a poll shows that a host runs: two that start together must not refuse each other.
     return newcomer;

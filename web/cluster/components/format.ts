@@ -2,7 +2,7 @@
 
 import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
 import { UNLIMITED_SIZE } from '../../../protocol/cluster/volume-usage.ts';
-import { formatMebibytes } from '../../../protocol/core/format.ts';
+import { formatMebibytes, pluralize as pluralizeText } from '../../../protocol/core/format.ts';
 import type { TaskStats } from '../../../protocol/tasks/exec-api.ts';
 import { replaceIds } from '../../../protocol/tasks/text/abbreviate.ts';
 
@@ -13,9 +13,9 @@ export function formatNumber(number: number): string {
   return numbers.format(number);
 }
 
-/** `1 task`, `2 tasks` */
-export function pluralize(number: number, one: string, several = `${one}s`): string {
-  return `${formatNumber(number)} ${number === 1 ? one : several}`;
+/** `1 task`, `31,540 tasks` */
+export function pluralize(number: number, one: string, several?: string): string {
+  return pluralizeText(formatNumber(number), one, several);
 }
 
 /**

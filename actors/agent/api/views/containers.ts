@@ -4,14 +4,13 @@ import {
   buildContainerStatus,
   deriveContainerId,
 } from '#actors/shared/scheduler/container-status.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { toLegacyResources } from '#protocol/mesos/codec/legacy-format.ts';
 import type { Mesos } from '#protocol/mesos/messages.ts';
 import type { AttemptRecord } from '../../attempts/attempt-history.ts';
 import { toCgroupLimits } from '../../launch/cgroup-limits.ts';
 import type { AgentContext } from '../context/context.ts';
 import { collectResources, groupByExecutor } from './executors.ts';
-
-const MIB = 1024 * 1024;
 
 export type ContainerView = Mesos<'agent.Response.GetContainers.Container'> & {
   readonly source?: string;

@@ -11,10 +11,10 @@ import type { ZnodeState } from '#actors/coord/znodes/model/contract.ts';
 import { measureNode } from '#actors/coord/znodes/store/usage.ts';
 import type { ProblemText } from '#protocol/cluster/problems.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { MIB } from '#protocol/core/units.ts';
 import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
 import type { CoordSettings } from './coord-settings.ts';
 
-const MIB = 1024 * 1024;
 const WARNING_SHARE = 0.8;
 
 /** `addedBytes` count as in flight until the write has been applied. */

@@ -1,7 +1,7 @@
 /** The dependencies of a task that runs again, on one master with a fake agent. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
-import { DAY_MS } from '#protocol/tasks/history-api.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { MemoryHistory } from '../history/memory-store.ts';
 

@@ -8,6 +8,7 @@ import type { Clock } from '#actors/ports/actor.ts';
 import type { Respond } from '#actors/shared/scheduler/handlers.ts';
 import { toDataField } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { pluralize } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { outputTopic } from '#protocol/nats/subjects.ts';
 import type { ExecFields } from '#protocol/tasks/exec-api.ts';
@@ -171,7 +172,7 @@ function validateRank({ id, request }: Task, rank: number): void {
   if (rank >= ranks)
     throw new MesozooError(
       'BAD_REQUEST',
-      `rank: task ${id} has ${ranks} rank${ranks === 1 ? '' : 's'}, counted from 0`,
+      `rank: task ${id} has ${pluralize(ranks, 'rank')}, counted from 0`,
     );
 }
 

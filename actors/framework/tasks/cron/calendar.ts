@@ -4,6 +4,7 @@
 import { Cron } from 'croner';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { isTimeZone } from '#protocol/core/time-zones.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
 
 const EXPECTED =
   'expected minute, hour, day, month and weekday, such as "30 2 * * mon-fri", or @hourly, @daily, @weekly, @monthly';
@@ -16,8 +17,6 @@ const FIELD_RANGES = [
   [1, 12],
   [0, 7],
 ] as const;
-
-const DAY_MS = 86_400_000;
 
 interface Crons {
   readonly zoned: Cron;

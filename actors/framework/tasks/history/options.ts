@@ -1,5 +1,6 @@
 /** Retention settings for ended tasks. */
-import { DAY_MS } from '#protocol/tasks/history-api.ts';
+
+import { DAY_MS } from '#protocol/core/units.ts';
 
 /** Ended tasks move from the tree to the history when they exceed this age or count. */
 export interface Retention {

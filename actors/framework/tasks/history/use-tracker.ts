@@ -14,9 +14,10 @@ import { forEachInSteps } from '#actors/core/time-slicer.ts';
 import type { TrustedClock } from '#actors/ports/actor.ts';
 import { numberRanges } from '#protocol/agents/use-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { IndexSet } from '#protocol/tasks/arrays/index-ranges.ts';
-import { AUTOMATIC_KEY_PREFIX, DAY_MS } from '#protocol/tasks/history-api.ts';
+import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import {
   EVICTIONS_MAX,
   type NumberRanges,

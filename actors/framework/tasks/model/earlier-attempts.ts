@@ -1,5 +1,6 @@
 /** Records the earlier attempts of a task: their agents, their results and their total usage. */
 import { MesozooError } from '#protocol/core/errors.ts';
+import { pluralize } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { addUsageRecords, type Spent } from '#protocol/tasks/history-api.ts';
 import type { AttemptView } from '#protocol/tasks/task-views.ts';
@@ -41,7 +42,7 @@ export function getAttempt({ id, attempts, attempt, earlier }: Task, number: num
   if (number > attempts)
     throw new MesozooError(
       'BAD_REQUEST',
-      `attempt: task ${id} has had ${attempts} ${attempts === 1 ? 'attempt' : 'attempts'}, counted from 1`,
+      `attempt: task ${id} has had ${pluralize(attempts, 'attempt')}, counted from 1`,
     );
   const found = number === attempts ? attempt : earlier?.attempts.at(number - attempts);
   if (found === undefined)

@@ -1,5 +1,6 @@
 /** Lists the tasks that the cluster holds because their fate is unknown, as one problem per cause. */
 import type { Problem } from '#protocol/cluster/problems.ts';
+import { pluralize } from '#protocol/core/format.ts';
 import { formatReleaseCommand, holdCauses, holdCauseTexts } from '#protocol/tasks/hold-causes.ts';
 import { getHoldCause, getSubmittedTask, type Task } from '../model/task.ts';
 
@@ -22,7 +23,7 @@ export class HeldTasks {
         code: 'TASK_HELD',
         severity: 'warning',
         object: `hold/${cause}`,
-        message: `${size === 1 ? '1 task is' : `${size} tasks are`} held that ${holdCauseTexts[cause]}`,
+        message: `${pluralize(size, 'task is', 'tasks are')} held that ${holdCauseTexts[cause]}`,
         remedy: `see "mesozoo ps", kill those that must not run, and run "${formatReleaseCommand(cause)}"`,
       };
     }

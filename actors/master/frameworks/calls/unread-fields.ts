@@ -5,6 +5,7 @@
  * Mesos' messages.
  */
 
+import { MIB } from '#protocol/core/units.ts';
 import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 
@@ -17,8 +18,6 @@ interface Refusal {
   /** Whether the value asks for what the task gets anyway. */
   isMet?(value: unknown, launched: Launched): boolean;
 }
-
-const MIB = 1024 * 1024;
 
 const hasImage = ({ container }: Launched) => getImage(container) !== undefined;
 /** A container and a sandbox both have their own pid and IPC namespaces. */

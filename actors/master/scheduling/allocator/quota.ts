@@ -4,6 +4,7 @@
  * is one replica of a service, and goes before all batch work.
  */
 
+import { pluralize } from '#protocol/core/format.ts';
 import {
   add,
   findExceeded,
@@ -273,14 +274,14 @@ export class QuotaEnforcer {
       return describe(
         'tasksMax',
         ranks > tasksMax!,
-        `${formatTaskCount(role.tasks)}, and may run ${tasksMax}${gangSuffix}${kept}`,
+        `${pluralize(role.tasks, 'task')}, and may run ${tasksMax}${gangSuffix}${kept}`,
       );
     const ofUser = countUserTasks(role, user);
     if (setting === 'tasksPerUserMax')
       return describe(
         'tasksPerUserMax',
         ranks > tasksPerUserMax!,
-        `${formatTaskCount(ofUser)} of ${user}, who may run ${tasksPerUserMax} there${gangSuffix}${kept}`,
+        `${pluralize(ofUser, 'task')} of ${user}, who may run ${tasksPerUserMax} there${gangSuffix}${kept}`,
       );
     const { roles } = this.ledger;
     const isPerUser = setting === 'maximumPerUser';
@@ -364,10 +365,6 @@ function listLimited({ group }: QueueEntry): Role[] {
 
 function hasLimit(role: Role): boolean {
   return role.hasLimit;
-}
-
-function formatTaskCount(count: number): string {
-  return count === 1 ? '1 task' : `${count} tasks`;
 }
 
 function countUserTasks(role: Role, user: string): number {

@@ -5,6 +5,7 @@ import { basename, isAbsolute, resolve } from 'node:path';
 import type { EngineVolume, ImageSpec, Mount } from '#actors/ports/containers.ts';
 import type { LaunchSpec } from '#actors/ports/processes.ts';
 import type { LimitName } from '#protocol/agents/engines.ts';
+import { MIB } from '#protocol/core/units.ts';
 import { computeOomAdjustment } from '../../cgroups/oom-score.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
 import type { User } from '../../host/users.ts';
@@ -15,7 +16,6 @@ import type { EngineProfile } from './profile.ts';
 
 /** The same path as in Mesos. */
 const SANDBOX = '/mnt/mesos/sandbox';
-const MIB = 1024 * 1024;
 const CPU_PERIOD_US = 100_000;
 /**
  * Part of NVIDIA's container toolkit; lets the engine inject the driver's libraries into a
