@@ -13,39 +13,16 @@ export const OLDEST_CLUSTER_VERSION = '1.4';
 
 export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
 
-interface Gate {
-  /** The cluster version from which the feature may be used. */
-  readonly since: string;
-  /** The subject of the refusal's sentence, such as "a role's default memory". */
-  readonly name: string;
-}
-
 /**
  * What the previous release would misread, so that it must not be written before the upgrade is
- * finalized, as rows like `name: { since: '1.5', name: 'a named secret' }`. A row is deleted when
+ * finalized: each feature with the cluster version from which it may be used. A row is deleted when
  * no peer of that release is supported any more.
  */
-const features = {
-  encryptedVariables: { since: '1.5', name: 'the encryption of variables' },
-} as const satisfies Record<string, Gate>;
+const features = { encryptedVariables: '1.5' } as const;
 export type Feature = keyof typeof features;
 
 export function isFeatureEnabled(feature: Feature, clusterVersion: string): boolean {
-  const { since }: Gate = features[feature];
-  return !isOlderMinorRelease(clusterVersion, since);
-}
-
-/** Returns the refusal, NOT_FINALIZED, of a feature that is not enabled. `field` is what uses it. */
-export function refuseFeature(
-  feature: Feature,
-  clusterVersion: string,
-  field?: string,
-): MesozooError {
-  const { name, since }: Gate = features[feature];
-  return new MesozooError(
-    'NOT_FINALIZED',
-    `${field === undefined ? '' : `${field}: `}${name} needs the cluster version ${since}, because release ${clusterVersion} could not read it after a rollback: upgrade every host, and run "mesozoo upgrade finalize"`,
-  );
+  return !isOlderMinorRelease(clusterVersion, features[feature]);
 }
 
 /** Compares the first two numbers of releases or cluster versions. Other text has no order. */
