@@ -5,7 +5,7 @@
 
 import type { InspectedEvent, InspectionEvent } from '#protocol/cluster/inspection-api.ts';
 import { statePath } from '#protocol/cluster/state-path.ts';
-import { formatDuration } from '#protocol/core/format.ts';
+import { formatDuration, shorten } from '#protocol/core/format.ts';
 import { PROCESS_SILENT } from '#runtime/inspection/listener.ts';
 import { applyStyle, sanitize } from '../format/sanitize.ts';
 import { formatLocalClock } from '../format/times.ts';
@@ -74,5 +74,5 @@ function formatPayload(event: InspectedEvent): string {
   const { type, ...payload } = event;
   if (Object.keys(payload).length === 0) return '';
   const text = sanitize(JSON.stringify(payload));
-  return `  ${text.length > PAYLOAD_MAX ? `${text.slice(0, PAYLOAD_MAX)}…` : text}`;
+  return `  ${shorten(text, PAYLOAD_MAX)}`;
 }

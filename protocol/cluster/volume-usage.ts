@@ -1,7 +1,7 @@
 /** Describes how full a volume is, in the same words for the overview and for a service's status. */
 
 import { LOCAL_USER } from '../auth/owners.ts';
-import { formatMebibytes } from '../core/format.ts';
+import { formatList, formatMebibytes } from '../core/format.ts';
 import { getAgentName } from '../core/ids.ts';
 import type { Problem } from './problems.ts';
 import {
@@ -23,8 +23,7 @@ export function formatVolumeName({ name, owner }: Pick<VolumeView, 'name' | 'own
 
 /** Returns a phrase such as "the volumes a, b, c and 2 more". */
 export function formatVolumeList(names: readonly string[]): string {
-  const more = names.length > 3 ? ` and ${names.length - 3} more` : '';
-  return `the volume${names.length === 1 ? '' : 's'} ${names.slice(0, 3).join(', ')}${more}`;
+  return `the volume${names.length === 1 ? '' : 's'} ${formatList(names, 3)}`;
 }
 
 export function formatVolumeSize(sizeMiB: number): string {

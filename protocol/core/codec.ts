@@ -35,6 +35,15 @@ export function withKnownJson<Value extends object>(value: Value, json: string):
   return Object.defineProperty(value, KNOWN_JSON, { value: json });
 }
 
+/** Returns undefined if the text is not JSON. */
+export function tryParseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
 function toJson(value: unknown): string {
   return (value as { [KNOWN_JSON]?: string } | undefined)?.[KNOWN_JSON] ?? JSON.stringify(value);
 }

@@ -27,3 +27,18 @@ export function formatMebibytes(sizeMiB: number): string {
 export function pluralize(count: number | string, one: string, several = `${one}s`): string {
   return `${count} ${String(count) === '1' ? one : several}`;
 }
+
+/** `a, b and 3 more`. Pass `count` if `names` has only the first of them. */
+export function formatList(
+  names: readonly string[],
+  shownMax: number,
+  count = names.length,
+): string {
+  const shown = names.slice(0, shownMax);
+  return `${shown.join(', ')}${count > shown.length ? ` and ${count - shown.length} more` : ''}`;
+}
+
+/** Cuts the text after `lengthMax` UTF-16 units, and then appends an ellipsis. */
+export function shorten(text: string, lengthMax: number): string {
+  return text.length > lengthMax ? `${text.slice(0, lengthMax)}…` : text;
+}

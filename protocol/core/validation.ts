@@ -3,6 +3,7 @@
  */
 import type { z } from 'zod';
 import { MesozooError } from './errors.ts';
+import { shorten } from './format.ts';
 
 const QUOTED_LENGTH_MAX = 100;
 const SECRET_FIELDS = ['sealedEnv', 'secrets', 'notify', 'url'];
@@ -88,5 +89,5 @@ export function getValueAt(input: unknown, path: readonly PropertyKey[]): unknow
  */
 function quoteValue(value: unknown): string {
   const text = typeof value === 'number' ? String(value) : (JSON.stringify(value) ?? String(value));
-  return text.length > QUOTED_LENGTH_MAX ? `${text.slice(0, QUOTED_LENGTH_MAX)}…` : text;
+  return shorten(text, QUOTED_LENGTH_MAX);
 }

@@ -18,7 +18,7 @@ import {
   type CertificateStatus,
   type IngressFault,
 } from '#protocol/services/ingress.ts';
-import { tryReadText } from '../basics/try-read.ts';
+import { tryRead, tryReadText } from '../basics/try-read.ts';
 import type { Settings } from './caddy-config.ts';
 import { OrderSchedule, PATIENCE_MS } from './order-schedule.ts';
 import { findRateLimit, type RateLimit } from './rate-limit.ts';
@@ -146,12 +146,8 @@ export class Certificates {
 
   private readStored(domain: string): X509Certificate | undefined {
     const [path] = globSync(`${this.settings.storage}/certificates/*/${domain}/${domain}.crt`);
-    try {
-      return new X509Certificate(tryReadText(path!)!);
-    } catch {
-      // There is none, or Caddy is just writing it.
-      return undefined;
-    }
+    // There is none, or Caddy is just writing it.
+    return tryRead(() => new X509Certificate(tryReadText(path!)!));
   }
 
   private pursue(domain: string): Order {

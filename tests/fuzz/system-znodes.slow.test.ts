@@ -2,7 +2,7 @@
 
 import { expect, expectTypeOf, test } from 'vitest';
 import { z } from 'zod';
-import { discover, parseJson, Registration } from '#actors/client/recipes/services.ts';
+import { discover, Registration } from '#actors/client/recipes/services.ts';
 import { SharedConfig } from '#actors/client/recipes/shared-config.ts';
 import { recipeWorld } from '#actors/client/recipes/testing/recipe-world.ts';
 import type { Definition, Progress } from '#actors/framework/tasks/cron/store.ts';
@@ -13,6 +13,7 @@ import type { LaunchNode } from '#actors/master/model/launch.ts';
 import { Seal } from '#actors/shared/auth/seal.ts';
 import { createCipher } from '#actors/testing/cipher.ts';
 import type { Checked } from '#protocol/core/checks.ts';
+import { tryParseJson } from '#protocol/core/codec.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type * as shapes from '#protocol/znodes/stored-records.ts';
 import { systemRandom } from '#runtime/basics/random.ts';
@@ -193,7 +194,7 @@ fuzz({
     parse(bytes, index) {
       const [path, original] = records[index]!;
       // A recovery takes too long to repeat it for each syntax error.
-      if (parseJson(bytes) !== undefined && !bytes.equals(original))
+      if (tryParseJson(bytes.toString()) !== undefined && !bytes.equals(original))
         exercise(new Map(tree).set(path, bytes));
     },
     runs: 15,

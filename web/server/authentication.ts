@@ -14,6 +14,7 @@ import type {
   TcpEnds,
 } from '../../actors/ports/actor.ts';
 import { getBodyChunks } from '../../actors/shared/http/responses.ts';
+import { tryParseJson } from '../../protocol/core/codec.ts';
 import { InvariantError } from '../../protocol/core/errors.ts';
 import { closeCodes } from '../model/relay-protocol.ts';
 
@@ -51,7 +52,7 @@ export function authenticate(
   socket.on('error', () => undefined);
   socket.once('close', () => timeout.cancel());
   socket.once('message', async (data) => {
-    const credentials = handshake.safeParse(parseJson(String(data))).data;
+    const credentials = handshake.safeParse(tryParseJson(String(data))).data;
     if (credentials === undefined)
       return socket.close(closeCodes.malformed, 'expected a handshake');
     const owner = await checkCredentials(deps, credentials.authorization);
@@ -92,14 +93,4 @@ async function checkCredentials(
   if (response.status >= 500) socket.terminate();
   else socket.close(closeCodes.unauthenticated, 'authentication failed');
   return undefined;
-}
-
-/** Returns undefined for invalid JSON. */
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
 }

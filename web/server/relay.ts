@@ -5,6 +5,7 @@
 import type { WebSocket } from 'ws';
 import { z } from 'zod';
 import type { Clock, Timer } from '../../actors/ports/actor.ts';
+import { tryParseJson } from '../../protocol/core/codec.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { limits } from '../../protocol/core/limits.ts';
 import { createSubjects } from '../../protocol/nats/subjects.ts';
@@ -15,7 +16,7 @@ import {
   sessionRequest,
   ticketRequest,
 } from '../model/relay-protocol.ts';
-import { type Principal, parseJson } from './authentication.ts';
+import type { Principal } from './authentication.ts';
 import type { Downloads } from './downloads.ts';
 import { createSubjectResolver } from './relayed-endpoints.ts';
 import { NO_NATS_MESSAGE, type RequestClient, serializeError } from './request-client.ts';
@@ -68,7 +69,7 @@ export class Relay {
   }
 
   private async receive(text: string): Promise<void> {
-    const request = relayRequest.safeParse(parseJson(text)).data;
+    const request = relayRequest.safeParse(tryParseJson(text)).data;
     if (request === undefined)
       return this.deps.socket.close(
         closeCodes.malformed,

@@ -14,11 +14,10 @@ import { hasGrant } from '../../actors/shared/auth/caller.ts';
 import { type Holder, toHolder } from '../../actors/shared/auth/shared-limit.ts';
 import { LOCAL_USER, originToken } from '../../protocol/auth/owners.ts';
 import { isMap } from '../../protocol/core/checks.ts';
-import { encode } from '../../protocol/core/codec.ts';
+import { encode, tryParseJson } from '../../protocol/core/codec.ts';
 import { type ErrorCode, MesozooError } from '../../protocol/core/errors.ts';
 import type { CallName, CallReply, CallRequest } from '../../protocol/nats/calls.ts';
 import { createSubjects, parseSubjectHost } from '../../protocol/nats/subjects.ts';
-import { parseJson } from './authentication.ts';
 
 export interface RequestClientDeps {
   readonly transport: Transport;
@@ -71,7 +70,7 @@ export class RequestClient {
     owner?: string,
   ): Promise<CallReply<Name> | undefined> {
     const subject = createSubjects(this.deps.cluster, owner).endpoint(name);
-    const reply = parseJson(await this.send(subject, request, timeoutMs));
+    const reply = tryParseJson(await this.send(subject, request, timeoutMs));
     return isMap(reply) && !('error' in reply) ? (reply as CallReply<Name>) : undefined;
   }
 
@@ -110,7 +109,7 @@ function toText(reply: Delivery | undefined, joinedHost: string | undefined): st
   if (reply.status === NO_RESPONDERS) return serializeError('UNAVAILABLE');
   const text = new TextDecoder().decode(reply.payload);
   // The reply is embedded verbatim in a message to the browser, and a joined host is not trusted.
-  const isValid = joinedHost === undefined || (text.startsWith('{') && parseJson(text));
+  const isValid = joinedHost === undefined || (text.startsWith('{') && tryParseJson(text));
   return isValid ? text : serializeError('INTERNAL', "the agent's reply is not valid JSON");
 }
 

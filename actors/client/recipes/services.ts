@@ -4,6 +4,7 @@
  * framework register instances in the same place and format.
  */
 import { z } from 'zod';
+import { tryParseJson } from '#protocol/core/codec.ts';
 import { encodeInstance, SERVICES_PATH } from '#protocol/services/instance-znode.ts';
 import { baseName } from '#protocol/znodes/paths.ts';
 import type { CoordClient } from '../contract.ts';
@@ -64,7 +65,7 @@ export function discover(
   return watchChildren(client, `${SERVICES_PATH}/${service}`, (nodes) =>
     handler(
       nodes.flatMap(({ path, data }) => {
-        const parsed = instanceSchema.safeParse(parseJson(data));
+        const parsed = instanceSchema.safeParse(tryParseJson(toText(data)));
         if (parsed.success) return [addHostAndPorts(parsed.data)];
         onInvalid(path, z.prettifyError(parsed.error));
         return [];
@@ -81,14 +82,4 @@ function addHostAndPorts(instance: ServiceInstance): ServiceInstance {
     ...(typeof port === 'number' && { ports: [port] }),
     ...instance,
   };
-}
-
-/** Returns undefined for invalid JSON, which every object schema rejects. */
-export function parseJson(data: Uint8Array): unknown {
-  try {
-    return JSON.parse(toText(data));
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
 }

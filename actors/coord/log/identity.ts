@@ -19,6 +19,7 @@ import {
   refine,
 } from '#protocol/core/checks.ts';
 import { assertClusterVersion, OLDEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
+import { tryParseJson } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
 import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
@@ -113,7 +114,7 @@ export function encodeBootstrap(bootstrap: Bootstrap): Uint8Array {
 
 /** Throws LOG_DAMAGED unless the content was made by `encodeBootstrap`. */
 export function decodeBootstrap(content: Uint8Array): Bootstrap {
-  const parsed = parseJson(Buffer.from(content).toString('utf8'));
+  const parsed = tryParseJson(Buffer.from(content).toString('utf8'));
   if (isBootstrap(parsed) && parsed.clusterId !== '') return parsed;
   throw new MesozooError(
     'LOG_DAMAGED',
@@ -192,7 +193,7 @@ export function saveIdentity(
 export function decodeIdentity(content: Uint8Array): Identity {
   const [text = '', checksum] = Buffer.from(content).toString('utf8').split('\n');
   const damaged = () => new MesozooError('LOG_DAMAGED', `the file "${IDENTITY_FILE}" is damaged`);
-  const stored = parseJson(text);
+  const stored = tryParseJson(text);
   if (checksum !== checksumLine(text) || !hasFormat(stored)) throw damaged();
   assertFormat('coordIdentity', stored.format, "the coord's data directory");
   const identity = upgradeIdentity(stored);
@@ -225,13 +226,4 @@ export function checkIdentity(
 
 function checksumLine(text: string): string {
   return `crc32 ${crc32(text).toString(16).padStart(8, '0')}`;
-}
-
-/** Returns undefined for a damaged file, which the callers report as LOG_DAMAGED. */
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

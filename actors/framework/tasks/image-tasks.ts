@@ -2,6 +2,7 @@
 
 import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
 import { createImageProblem, type Problem } from '#protocol/cluster/problems.ts';
+import { formatList } from '#protocol/core/format.ts';
 import { normalizeImageName } from '#protocol/services/spec/images.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { ServiceHost } from '../../client/system/service-host.ts';
@@ -64,8 +65,7 @@ export class ImageTasks {
     const byOwner = Map.groupBy(this.listDenied(services, schedules), ({ owner }) => owner);
     return Array.from(byOwner, ([owner, denied]) => {
       const names = [...new Set(denied.map(({ name }) => name))];
-      const more = names.length > NAMES_LISTED ? ` and ${names.length - NAMES_LISTED} more` : '';
-      return createImageProblem(owner, `${names.slice(0, NAMES_LISTED).join(', ')}${more}`);
+      return createImageProblem(owner, formatList(names, NAMES_LISTED));
     });
   }
 

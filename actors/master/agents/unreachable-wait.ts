@@ -4,6 +4,7 @@
  */
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
+import { formatList } from '#protocol/core/format.ts';
 import type { CallReplies } from '#protocol/frameworks/framework-api.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Clock } from '../../ports/actor.ts';
@@ -134,9 +135,8 @@ function compareTaskNumbers(a: string, b: string): number {
 
 function describeWaits({ id }: Agent, host: string, numbers: readonly string[]): Problem {
   const named = numbers.slice(0, TASKS_NAMED_MAX);
-  const rest = numbers.length > named.length ? ` and ${numbers.length - named.length} more` : '';
-  const subject =
-    numbers.length === 1 ? `task ${named[0]} waits` : `tasks ${named.join(', ')}${rest} wait`;
+  const list = formatList(numbers, TASKS_NAMED_MAX);
+  const subject = numbers.length === 1 ? `task ${list} waits` : `tasks ${list} wait`;
   return {
     code: 'TASK_UNREACHABLE',
     severity: 'degraded',

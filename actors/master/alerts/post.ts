@@ -1,6 +1,7 @@
 /** Builds the body of a post to the webhook, within the size that its receiver takes. */
 import type { WebhookFormat, WebhookPost } from '#protocol/cluster/alert-api.ts';
 import { formatProblem, type Problem } from '#protocol/cluster/problems.ts';
+import { shorten } from '#protocol/core/format.ts';
 import { type ChatFormat, encodeForChat, escapeLine } from './post-formats.ts';
 import { CHANGES_MAX } from './tracker.ts';
 
@@ -41,14 +42,10 @@ export interface Post {
 export function buildPost(content: PostContent, { format, isGuessed, bytesMax }: PostLimits): Post {
   let smallest: Post | undefined;
   for (const post of listPosts(content, format, isGuessed)) {
-    if (countBytes(post.body) <= bytesMax) return post;
+    if (Buffer.byteLength(post.body) <= bytesMax) return post;
     smallest = post;
   }
   return smallest!;
-}
-
-export function countBytes(text: string): number {
-  return new TextEncoder().encode(text).length;
 }
 
 /** Lists ever smaller posts. */
@@ -91,7 +88,8 @@ function getStatus({ problems }: PostContent): WebhookPost['status'] {
 
 function countFittingLines(content: PostContent, format: WebhookFormat): number {
   let count = Math.min(content.changes.length, LINES_MAX);
-  while (count > 1 && countBytes(formatText(content, format, count)) > TEXT_BYTES_MAX) count -= 1;
+  while (count > 1 && Buffer.byteLength(formatText(content, format, count)) > TEXT_BYTES_MAX)
+    count -= 1;
   return count;
 }
 
@@ -105,16 +103,13 @@ function formatText(content: PostContent, format: WebhookFormat, count: number):
   if (changes.length === 0) lines.push('This is a test. Problems and their ends will appear here.');
   if (changes.length > count)
     lines.push(`… and ${changes.length - count} more: run "mesozoo status".`);
-  return lines.map((line) => shorten(escapeLine(line, format))).join('\n');
+  return lines
+    .map((line) => shorten(escapeLine(line, format), LINE_LENGTH_MAX).toWellFormed())
+    .join('\n');
 }
 
 function formatChange({ problem, isRaised, isResolved }: Change): string {
   const { code, severity, object, message } = problem;
   if (!isResolved) return `${code} (${severity}): ${formatProblem(problem)}`;
   return isRaised ? `Began and ended: ${code}: ${message}` : `Resolved: ${code} ${object}`;
-}
-
-function shorten(line: string): string {
-  const isLong = line.length > LINE_LENGTH_MAX;
-  return (isLong ? `${line.slice(0, LINE_LENGTH_MAX)}…` : line).toWellFormed();
 }

@@ -7,7 +7,7 @@ import { Lifecycle } from '../../core/lifecycle.ts';
 import type { Ports } from '../../ports/actor.ts';
 import type { Seal } from '../../shared/auth/seal.ts';
 import { type Failure, findFailure } from './failures.ts';
-import { buildPost, countBytes, type PostContent } from './post.ts';
+import { buildPost, type PostContent } from './post.ts';
 import { addressPost, detectFormat } from './post-formats.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -109,7 +109,7 @@ export class Receiver {
         const failure = findFailure(outcome);
         const askedMs = (failure && 'status' in outcome && outcome.retryAfterMs) || 0;
         this.notBeforeMs = clock.monotonicMs() + Math.min(askedMs, RETRY_AFTER_MS_MAX);
-        if (post && failure?.isOfBody) this.shrink(countBytes(post.body), bytesMax);
+        if (post && failure?.isOfBody) this.shrink(Buffer.byteLength(post.body), bytesMax);
         else if (!failure && post?.changeCount === content?.changes.length)
           this.bytesMax = Infinity;
         finish(failure, post?.changeCount);

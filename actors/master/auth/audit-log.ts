@@ -8,6 +8,7 @@ import type { z } from 'zod';
 import type { AuditEntry, UserReplies, userRequests } from '#protocol/auth/user-api.ts';
 import { anyText, integer, list, record, requireValid } from '#protocol/core/checks.ts';
 import type { AuditDetails } from '#protocol/core/endpoint.ts';
+import { shorten } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
@@ -106,9 +107,9 @@ export class AuditLog {
       user,
       from,
       action,
-      targets: target === '' ? [] : [truncate(target)],
+      targets: target === '' ? [] : [shorten(target, TEXT_LENGTH_MAX)],
       count: 1,
-      ...(denied !== undefined && { denied: truncate(denied) }),
+      ...(denied !== undefined && { denied: shorten(denied, TEXT_LENGTH_MAX) }),
     };
     this.log.info('audit', { ...entry });
     const page = getPageNumber(entry.id);
@@ -122,8 +123,12 @@ export class AuditLog {
   private count(entry: Entry, target: string): void {
     const { targets } = entry;
     entry.count += 1;
-    if (targets.length < TARGETS_MAX && target !== '' && !targets.includes(truncate(target)))
-      targets.push(truncate(target));
+    if (
+      targets.length < TARGETS_MAX &&
+      target !== '' &&
+      !targets.includes(shorten(target, TEXT_LENGTH_MAX))
+    )
+      targets.push(shorten(target, TEXT_LENGTH_MAX));
     if (this.dirtyPages.size === 0)
       this.clock.after(FLUSH_DELAY_MS, () => {
         for (const page of this.dirtyPages) this.save(page);
@@ -156,8 +161,4 @@ export class AuditLog {
 
 function getPageNumber(id: number): number {
   return Math.floor(id / PAGE_ENTRIES);
-}
-
-function truncate(text: string): string {
-  return text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text;
 }

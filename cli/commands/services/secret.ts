@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { formatList } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { SecretChangeReply, SecretListEntry } from '#protocol/services/secret-api.ts';
 import { decodeSecret } from '#runtime/basics/user-text.ts';
@@ -134,7 +135,7 @@ function formatChange({ name, version, changed, services, outdated }: SecretChan
 
 function formatSecrets(secrets: readonly SecretListEntry[]): string {
   const formatUsers = ({ usedBy, userCount }: SecretListEntry) =>
-    usedBy.join(', ') + (userCount > usedBy.length ? ` and ${userCount - usedBy.length} more` : '');
+    formatList(usedBy, usedBy.length, userCount);
   return formatTable<SecretListEntry>(
     [
       { title: 'NAME', value: ({ name }) => name },

@@ -1,5 +1,7 @@
 /** Collects the notes of one file, so that their length does not grow with its size. */
 
+import { formatList } from '#protocol/core/format.ts';
+
 const NAMES_SHOWN = 5;
 
 export class NoteSummary {
@@ -18,11 +20,6 @@ export class NoteSummary {
   list(): { note: string; names: string }[] {
     return [...this.names]
       .filter(([, names]) => names.size > 0)
-      .map(([note, names]) => ({ note, names: summarizeNames([...names]) }));
+      .map(([note, names]) => ({ note, names: formatList([...names], NAMES_SHOWN) }));
   }
-}
-
-export function summarizeNames(names: readonly string[]): string {
-  const shown = names.slice(0, NAMES_SHOWN).join(', ');
-  return names.length > NAMES_SHOWN ? `${shown} and ${names.length - NAMES_SHOWN} more` : shown;
 }

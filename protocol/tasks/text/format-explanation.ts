@@ -2,7 +2,7 @@
  * Formats the output of `mesozoo explain`. This file also runs in the browser, so that the web UI
  * shows the same text.
  */
-import { formatDuration } from '../../core/format.ts';
+import { formatDuration, formatList } from '../../core/format.ts';
 import type { ExplainReply } from '../task-views.ts';
 
 export type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
@@ -24,7 +24,9 @@ export function formatExplanation(reply: Explanation, nowMs: number): readonly s
     );
   if (before.length > 0) {
     const named = before.map(({ id, role }) => `${id} (${role})`);
-    sentences.push(`Queue position ${ahead + 1}, behind ${formatTruncatedList(named, ahead)}.`);
+    sentences.push(
+      `Queue position ${ahead + 1}, behind ${formatList(named, named.length, ahead)}.`,
+    );
   }
   if (reply.factors !== undefined) sentences.push(formatFactors(reply.factors));
   if (reply.guarantee !== undefined) sentences.push(`${reply.guarantee}.`);
@@ -36,7 +38,7 @@ export function formatExplanation(reply: Explanation, nowMs: number): readonly s
     sentences.push(`Fault on ${hostname}: ${reason}.`);
   if (directory !== undefined && directory.agents.length > 0) {
     const { path, agents } = directory;
-    const named = formatTruncatedList(agents.slice(0, AGENTS_NAMED), agents.length);
+    const named = formatList(agents, AGENTS_NAMED);
     sentences.push(`It starts in ${path}, which is on ${named}.`);
   }
   return sentences;
@@ -51,8 +53,4 @@ function formatFactors(factors: NonNullable<Explanation['factors']>): string {
   const { priority, fairShare, age, user, users, role, heldShare, effectiveUsage } = factors;
   const percent = (share: number) => `${Number((share * 100).toFixed(1))}%`;
   return `Factors: priority ${priority}, fair share ${fairShare.toFixed(3)}, age ${age.toFixed(3)}; the highest sum goes first. User ${user} holds ${percent(heldShare)} of the cluster, and has ${percent(effectiveUsage)} of the present and recent usage of the ${users} users in role ${role}.`;
-}
-
-function formatTruncatedList(named: readonly string[], count: number): string {
-  return `${named.join(', ')}${count > named.length ? ` and ${count - named.length} more` : ''}`;
 }

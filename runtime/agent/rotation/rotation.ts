@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import type { Logger } from '#actors/ports/actor.ts';
 import type { OutputRotation } from '#actors/ports/task-files.ts';
 import { lowerPriority } from '../../basics/cpu-priority.ts';
+import { tryRead } from '../../basics/try-read.ts';
 import { findProgram } from '../linux/programs.ts';
 import { getWorkDirectory } from '../sandbox/layout.ts';
 
@@ -69,12 +70,8 @@ export class OutputRotator implements OutputRotation {
 
   private getSize(attemptId: string, stream: Stream): number {
     const path = `${getWorkDirectory(`${this.options.sandboxes}/${attemptId}`)}/${stream}`;
-    try {
-      return lstatSync(path, { throwIfNoEntry: false })?.size ?? 0;
-    } catch {
-      // The task has made its directory inaccessible.
-      return 0;
-    }
+    // The task has made its directory inaccessible.
+    return tryRead(() => lstatSync(path, { throwIfNoEntry: false })?.size) ?? 0;
   }
 
   private send(lines: string): void {

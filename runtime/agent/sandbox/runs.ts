@@ -2,6 +2,7 @@
 
 import { lstatSync, mkdirSync, readFileSync, readlinkSync, symlinkSync, unlinkSync } from 'node:fs';
 import type { ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
+import { tryRead } from '../../basics/try-read.ts';
 import { getSignalName } from '../linux/signals.ts';
 import { getRecordPath, getWorkDirectory, listRuns } from './layout.ts';
 import { parseLimitation } from './limitation.ts';
@@ -111,11 +112,7 @@ export function writeStopNote(sandbox: string, cause: string): void {
 }
 
 export function readStopNote(sandbox: string): string | undefined {
-  try {
-    return readlinkSync(getRecordPath(findStarted(sandbox)!.run, 'stop'));
-  } catch {
-    return undefined;
-  }
+  return tryRead(() => readlinkSync(getRecordPath(findStarted(sandbox)!.run, 'stop')));
 }
 
 export function hasGrace(run: string): boolean {

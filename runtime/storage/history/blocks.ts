@@ -4,6 +4,7 @@
  * Blocks are never replicated, and differ between replicas.
  */
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
+import { tryRead } from '../../basics/try-read.ts';
 import type { Connection } from './connection.ts';
 
 export const BLOCK_SLOTS = 64;
@@ -84,9 +85,5 @@ export function hasRecordsSql(block: string): string {
 }
 
 function decompress(data: Uint8Array): string[] {
-  try {
-    return zstdDecompressSync(data).toString().split('\n');
-  } catch {
-    return [];
-  }
+  return tryRead(() => zstdDecompressSync(data).toString().split('\n')) ?? [];
 }

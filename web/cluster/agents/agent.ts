@@ -5,7 +5,7 @@ import { useState } from 'preact/hooks';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { AgentRow } from '../../../protocol/cluster/overview-api.ts';
 import type { VolumeView } from '../../../protocol/cluster/volume-api.ts';
-import { formatMebibytes } from '../../../protocol/core/format.ts';
+import { formatList, formatMebibytes } from '../../../protocol/core/format.ts';
 import { type Content, html } from '../../ui/html.ts';
 import { sendRequest } from '../api/connection.ts';
 import { denyUnlessOperator, hasPermission } from '../api/permissions.ts';
@@ -90,10 +90,9 @@ export function Agent({ id }: { id: string }): VNode {
 }
 
 function explainVolumes({ state }: AgentRow, volumes: readonly VolumeView[]): string {
-  const names = volumes.slice(0, VOLUMES_NAMED).map(({ name }) => name);
-  const rest = volumes.length > names.length ? ` and ${volumes.length - names.length} more` : '';
+  const names = volumes.map(({ name }) => name);
   const effect = state === 'draining' ? 'cannot move, and stops only at a deadline' : 'cannot run';
-  return `it has the ${volumes.length > 1 ? 'volumes' : 'volume'} ${names.join(', ')}${rest}. An instance with a volume here ${effect}: undrain the agent, or use "mesozoo volume move"`;
+  return `it has the ${volumes.length > 1 ? 'volumes' : 'volume'} ${formatList(names, VOLUMES_NAMED)}. An instance with a volume here ${effect}: undrain the agent, or use "mesozoo volume move"`;
 }
 
 /** Returns the rest of a sentence that begins with the agent's state or host name. */

@@ -2,6 +2,7 @@
 
 import type { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { shorten } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { getValueAt } from '#protocol/core/validation.ts';
 import { validatePath } from '#protocol/znodes/paths.ts';
@@ -108,7 +109,5 @@ function fieldName(path: readonly PropertyKey[]): string {
 const QUOTED_LENGTH_MAX = 100;
 
 function quote(text: string): string {
-  return JSON.stringify(
-    text.length > QUOTED_LENGTH_MAX ? `${text.slice(0, QUOTED_LENGTH_MAX)}…` : text,
-  );
+  return JSON.stringify(shorten(text, QUOTED_LENGTH_MAX));
 }

@@ -11,6 +11,7 @@ import type {
   RequestContext,
 } from '#actors/shared/scheduler/handlers.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { formatList } from '#protocol/core/format.ts';
 import type { MasterRequest } from '#protocol/nats/endpoints.ts';
 import type { SecretChangeReply, SecretView } from '#protocol/services/secret-api.ts';
 import type { SecretUser } from '../model/contract.ts';
@@ -114,13 +115,11 @@ function removeSecret(deps: HandlerDeps, name: string, caller: Caller): SecretVi
     throw new MesozooError('NO_SECRET', `there is no secret ${name}: see "mesozoo secret ls"`);
   requireOwner(current, caller, 'ask');
   const users = [...(groupUsers(deps).get(name) ?? [])];
-  if (users.length > 0) {
-    const more = users.splice(USERS_SHOWN_MAX).length;
+  if (users.length > 0)
     throw new MesozooError(
       'BAD_REQUEST',
-      `the secret ${name} is used by ${users.join(', ')}${more > 0 ? ` and ${more} more` : ''}: remove it there first, or remove what uses it`,
+      `the secret ${name} is used by ${formatList(users, USERS_SHOWN_MAX)}: remove it there first, or remove what uses it`,
     );
-  }
   deps.store.config.remove(current.key);
   return toView(current);
 }

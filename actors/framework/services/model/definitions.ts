@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import type { Seal } from '#actors/shared/auth/seal.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { isMap } from '#protocol/core/checks.ts';
+import { shorten } from '#protocol/core/format.ts';
 import { toWrittenReadiness } from '#protocol/services/auto-values.ts';
 import { INGRESS_SERVICE } from '#protocol/services/ingress.ts';
 import type { InstanceCount } from '#protocol/services/service-spec.ts';
@@ -143,10 +144,6 @@ function* compareFields(from: unknown, to: unknown, path: string[] = []): Genera
   const [before, after] = [from, to].map(toCanonicalJson);
   if (before === after) return;
   // Escaped before it is cut, because a control character takes six bytes in the record.
-  const field = abbreviate(JSON.stringify(path.join('.')).slice(1, -1));
-  yield { field, from: before && abbreviate(before), to: after && abbreviate(after) };
-}
-
-function abbreviate(text: string): string {
-  return text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX)}…` : text;
+  const field = shorten(JSON.stringify(path.join('.')).slice(1, -1), TEXT_MAX);
+  yield { field, from: before && shorten(before, TEXT_MAX), to: after && shorten(after, TEXT_MAX) };
 }

@@ -4,6 +4,7 @@
  */
 
 import { isLoopback } from '#actors/shared/http/server.ts';
+import { formatList } from '#protocol/core/format.ts';
 import { formatHostPort } from '#protocol/services/catalog.ts';
 import { listProxiedPorts } from '#protocol/services/ports.ts';
 import { joinsNetworks } from '#protocol/services/spec/networks.ts';
@@ -55,9 +56,7 @@ export function* listPortNotes({ serviceHost }: Deps, service: Service): Generat
 }
 
 function formatHosts(agents: readonly { readonly hostname: string }[]): string {
-  const names = [...new Set(agents.map(({ hostname }) => hostname))].sort();
-  const rest = names.splice(HOSTS_LISTED);
-  return `${names.join(', ')}${rest.length > 0 ? ` and ${rest.length} more` : ''}`;
+  return formatList([...new Set(agents.map(({ hostname }) => hostname))].sort(), HOSTS_LISTED);
 }
 
 function explainAccess(proxyHost: string): string {

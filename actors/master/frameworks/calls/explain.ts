@@ -4,7 +4,7 @@ import type { Explanation } from '#actors/client/system/launch-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import { canRunAs } from '#protocol/auth/accounts.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { formatDuration } from '#protocol/core/format.ts';
+import { formatDuration, formatList } from '#protocol/core/format.ts';
 import { type AgentId, getAgentName, type RequestId } from '#protocol/core/ids.ts';
 import type { FrameworkCall } from '#protocol/frameworks/framework-api.ts';
 import { resolveDefaults } from '#protocol/resources/defaults.ts';
@@ -112,10 +112,9 @@ export class Explainer {
         : explanation;
     const { agentId, hostname } = placement[0]!.lastKnown!;
     const hosts = listHosts(placement);
-    const others = hosts.length > HOSTS_LISTED ? ` and ${hosts.length - HOSTS_LISTED} more` : '';
     const agent = placement.length === 1 ? ` (agent ${agentId})` : '';
     return {
-      summary: `it would run now, on ${hosts.slice(0, HOSTS_LISTED).join(', ')}${others}${agent}`,
+      summary: `it would run now, on ${formatList(hosts, HOSTS_LISTED)}${agent}`,
       would_run_on: { agentId, hostname },
       expectedHosts: hosts,
     };

@@ -1,6 +1,7 @@
 /** Finds the file systems that stay writable below a container's read-only bind mounts. */
 import { join, relative } from 'node:path';
 import { anyText, nullish, record, table } from '#protocol/core/checks.ts';
+import { formatList } from '#protocol/core/format.ts';
 import { parseVolumeParameter } from '#protocol/tasks/spec/docker-parameters.ts';
 import { tryReadText } from '../../../basics/try-read.ts';
 import type { Engine } from './engine.ts';
@@ -30,8 +31,7 @@ export async function explainWritableSubmounts(
   });
   const paths = listWritableSubmounts([...Mounts, ...binds]);
   if (paths.length === 0 || (await hasRecursiveReadOnly(engine, Runtime))) return undefined;
-  const more = paths.length > PATHS_NAMED_MAX ? ` and ${paths.length - PATHS_NAMED_MAX} more` : '';
-  return `file systems below a read-only mount are writable (${paths.slice(0, PATHS_NAMED_MAX).join(', ')}${more}): mount each read-only too, or use Docker 25 on Linux 5.12 or later`;
+  return `file systems below a read-only mount are writable (${formatList(paths, PATHS_NAMED_MAX)}): mount each read-only too, or use Docker 25 on Linux 5.12 or later`;
 }
 
 /** Returns paths in the container, except those that another of its mounts covers. */
