@@ -361,7 +361,7 @@ export class AgentActor implements Actor {
       attempts: attempts.countByState(),
       unacknowledged: this.updates.openCount,
       messagesRejected: this.dispatcher.rejected,
-      launchesRejected: attempts.launchesRejected,
+      launchesRejected: attempts.admission.launchesRejected,
     }).concat(buildProxyMetrics(options.proxyMetrics?.() ?? []));
   }
 

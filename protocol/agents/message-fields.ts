@@ -1,4 +1,6 @@
 /** Validators for the field types that the messages between masters and agents share. */
+
+import { location } from '../cluster/duplicates.ts';
 import {
   type Check,
   check,
@@ -8,6 +10,7 @@ import {
   matching,
   numberIn,
   oneOf,
+  optional,
   record,
   refine,
   text,
@@ -42,6 +45,19 @@ export const amount = numberIn(0, limits.memMiBMax);
 export const longText = text(64 * 1024);
 export const requestText = text(limits.taskRequestBytes);
 export const execOutput = text(limits.execOutputBytes);
+
+export const volumeId = matching(/^\w{1,63}-[0-9a-f]{16}$/);
+export const messageData = text(limits.executorMessageBytes);
+export const moveId = matching(/^[0-9a-f]{16}$/);
+
+/**
+ * Tells apart the agents that have one id, because a disk was copied (docs/design/hosts.md#copies).
+ * A master names the addressee, and an agent itself.
+ */
+export const incarnation = optional(token);
+
+/** An incarnation that wants to register in place of another. */
+export const newcomer = record({ incarnation: token, location });
 
 /** It is printed on terminals. */
 export const reasonText = refine(text(limits.agentReasonCharacters), (one) => !/\p{Cc}/u.test(one));

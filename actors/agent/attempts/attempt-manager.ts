@@ -1,5 +1,5 @@
 /**
- * The attempt manager: admits attempts within the agent's resources, checkpoints each before it
+ * The attempt manager: keeps the attempts that launch-admission.ts accepts, checkpoints each before it
  * starts, and creates a status update for every change. Each attempt's statechart owns its state.
  * The chart's actions are implemented here and, if they involve the process, in attempt-runner.ts.
  */
@@ -24,31 +24,22 @@ import type { Clock } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
 import type { Processes } from '../../ports/processes.ts';
 import type { TaskFiles } from '../../ports/task-files.ts';
-import type { Seal } from '../../shared/auth/seal.ts';
 import type { Journal } from '../checkpoint/journal.ts';
 import { type JournalRecord, type Replayed, toRecords } from '../checkpoint/records.ts';
 import type { Executors } from '../executors/contract.ts';
-import { parseCustomTask } from '../executors/custom/translation.ts';
-import { TaskParser } from '../launch/launch-spec.ts';
 import {
   type Attempt,
   getAllocation,
   getKillGraceMs,
-  isBatch,
   isLive,
   isRevocable,
 } from '../model/attempt.ts';
 import type { AttemptLookup } from '../model/attempt-control.ts';
 import {
   alreadyEnded,
-  alreadyLaunched,
   formatResources,
   getNeverStartedStatus,
-  insufficientResources,
-  invalidTask,
   killedBeforeLaunch,
-  rejectedAtShutdown,
-  secretsLost,
 } from '../model/launch-rejections.ts';
 import type { Uptime } from '../model/run-time.ts';
 import type { Status, Verdict } from '../model/status.ts';
@@ -57,6 +48,7 @@ import type { StatusUpdateManager } from '../status-updates/status-update-manage
 import type { AttemptHooks } from './attempt-hooks.ts';
 import { AttemptRunner } from './attempt-runner.ts';
 import type { HostFailureDeps } from './host-failure.ts';
+import { type AdmissionDeps, LaunchAdmission } from './launch-admission.ts';
 import { LaunchQueue, type LaunchQueueDeps } from './launch-queue.ts';
 import { buildAttemptReports, recoverAttempts, toCheckpoint } from './recovery.ts';
 import { RevocableLedger } from './revocable-ledger.ts';
@@ -64,24 +56,18 @@ import { SeriesManager } from './series-manager.ts';
 import { Tombstones } from './tombstones.ts';
 import { UnreadResults } from './unread-results.ts';
 
-export interface AttemptManagerDeps extends LaunchQueueDeps, HostFailureDeps {
+export interface AttemptManagerDeps extends AdmissionDeps, LaunchQueueDeps, HostFailureDeps {
   getTotal(): Resources;
   readonly ip?: string | undefined;
   readonly clock: Clock;
-  readonly uptime?: (() => Uptime) | undefined;
   readonly lastSeen?: Uptime | undefined;
   readonly journal: Journal;
   readonly updates: StatusUpdateManager;
   readonly executors: Executors;
   readonly files?: TaskFiles | undefined;
-  readonly seal: Seal;
   readonly processes: Processes;
   readonly inspection?: Inspection | undefined;
   createHooks(attempts: AttemptManager): AttemptHooks;
-  /** Adds the account and GPUs to the task, or returns the status that rejects it. */
-  assignResources(task: AssignedTask, message: MasterMessages['launch']): AssignedTask | Status;
-  /** Returns why a revocable task cannot run here. */
-  findLendingObstacle(task: AssignedTask): string | undefined;
   /** The allocation or the set of live attempts may have changed. */
   onChanged(): void;
   /** The attempt's terminal update has been created. */
@@ -102,25 +88,22 @@ export class AttemptManager implements AttemptLookup {
     onWaiting: (attemptId, evicted) =>
       this.deps.log.info('launch waits for evicted attempts', { attemptId, evicted }),
   });
-  private readonly parser: TaskParser;
+  readonly admission: LaunchAdmission;
   private readonly tombstones: Tombstones;
   private readonly unread: UnreadResults;
   private readonly launchQueue: LaunchQueue;
   private readonly machine: typeof attemptMachine;
   /** The resources of all live ordinary attempts. Only this class changes it. */
   allocated: Resources = NOTHING;
-  /** Counted since the process started. */
-  launchesRejected = 0;
-  private leaving = false;
 
   constructor(deps: AttemptManagerDeps) {
     this.deps = deps;
     this.hooks = deps.createHooks(this);
     this.runner = new AttemptRunner(deps, this.hooks);
     this.launchQueue = new LaunchQueue(deps, this.runner);
-    this.parser = new TaskParser(deps.seal);
     this.tombstones = new Tombstones(deps.journal);
     this.unread = new UnreadResults(deps.updates, this.runner);
+    this.admission = new LaunchAdmission(deps, this, this.unread);
     this.series = new SeriesManager({
       clock: deps.clock,
       getAttempt: (attemptId) => this.attempts.get(attemptId),
@@ -151,7 +134,7 @@ export class AttemptManager implements AttemptLookup {
   // ── Master messages ───────────────────────────────────────────────────────────────────────────────────────
 
   launch(message: MasterMessages['launch']): void {
-    const { attemptId, info, executor, origin, revocable, prerequisites } = message;
+    const { attemptId, revocable } = message;
     // The master repeats a launch until it gets an update, so ours may have been lost. If it has
     // promoted a revocable attempt meanwhile, the repeated launch lacks `revocable`.
     if (this.attempts.has(attemptId)) {
@@ -160,57 +143,19 @@ export class AttemptManager implements AttemptLookup {
       return;
     }
     if (this.isFull(attemptId)) return;
-    // A tombstone is the id of an attempt that has ended and was removed, or that the master has
-    // abandoned before its launch arrived. A late copy of the launch must not run it.
-    if (this.tombstones.has(attemptId)) {
-      this.reject(attemptId, alreadyLaunched);
-      return;
-    }
-    const verdict = this.unread.checkLaunch(attemptId);
-    if (verdict === 'reject')
-      this.reject(attemptId, insufficientResources('an earlier attempt had not been reported yet'));
-    if (verdict !== undefined) return;
-    const parsed = message.membership?.isCustom
-      ? parseCustomTask(info)
-      : this.parser.parse(message);
-    if ('error' in parsed) {
-      this.launchesRejected += 1;
-      this.reject(attemptId, invalidTask(parsed.error));
-      return;
-    }
-    const decorated = this.hooks.decorate(
-      {
-        attemptId,
-        info: parsed,
-        executor,
-        ...(origin && { origin }),
-        ...(prerequisites && { prerequisites }),
-        ...(revocable && { revocable }),
-      },
-      message,
-    );
-    // An attempt in a series is sent before its resources are free: see series-manager.ts.
-    const mustWait = parsed.series !== undefined;
-    const rejection = this.checkLaunch(decorated, mustWait) ?? this.hooks.checkLaunch(message);
-    if (!rejection && !revocable && this.revocable.makeRoomFor(message, decorated)) return;
-    // Recovery compares the boot id, to learn whether this attempt can have run unrecorded.
-    const boot = (mustWait || isBatch({ task: decorated })) && {
-      bootId: this.deps.uptime?.().bootId,
-    };
-    const task = rejection ?? this.deps.assignResources({ ...decorated, ...boot }, message);
+    const task = this.admission.decide(message);
+    if (task === undefined) return;
     if ('state' in task) {
-      this.launchesRejected += 1;
       this.reject(attemptId, task);
       return;
     }
-    if (mustWait) {
-      const attempt = this.admit(attemptId, task);
-      this.deps.journal.add({ kind: 'launch', task }, () => this.series.enqueue(attempt));
+    const attempt = this.admit(attemptId, task);
+    const record = { kind: 'launch', task } as const;
+    if (task.info.series !== undefined) {
+      this.deps.journal.add(record, () => this.series.enqueue(attempt));
       return;
     }
-    const attempt = this.admit(attemptId, task);
     this.allocate(attempt);
-    const record = { kind: 'launch', task } as const;
     // A process starts only after its launch is on disk, or a restarted agent would not know it.
     // An instant executor leaves nothing behind, and so need not wait for the disk.
     if (this.runner.isInstant(task.executor)) {
@@ -301,12 +246,12 @@ export class AttemptManager implements AttemptLookup {
    */
   resume(): void {
     this.revocable.dropWaiting();
-    if (!this.leaving) this.launchQueue.resume(this.attempts.values());
+    if (!this.admission.isClosed) this.launchQueue.resume(this.attempts.values());
   }
 
   /** Rejects all further launches, because the agent is shutting down. */
   stopAdmitting(): void {
-    this.leaving = true;
+    this.admission.isClosed = true;
     this.runner.giveUpSlowLaunches();
   }
 
@@ -440,26 +385,6 @@ export class AttemptManager implements AttemptLookup {
     const { size } = this.attempts;
     this.deps.log.warn('attempt limit reached: message dropped', { attemptId, size });
     return true;
-  }
-
-  private checkLaunch(task: AssignedTask, mustWait: boolean): Status | undefined {
-    const { info } = task;
-    if (this.leaving) return rejectedAtShutdown;
-    // The leader adds the values of `secrets_id` to the launch, unless no running master has them.
-    if (info.command?.secrets_id && !info.command.secrets) return secretsLost;
-    const requested = fromMesos(info.resources);
-    if (task.revocable) {
-      const hasRoom = !mustWait && this.revocable.hasRoomFor(requested);
-      const obstacle = hasRoom
-        ? this.deps.findLendingObstacle(task)
-        : 'other tasks have its memory, disk, GPUs or ports, which are not lent';
-      return obstacle === undefined ? undefined : insufficientResources(obstacle);
-    }
-    if (!mustWait && !contains(this.available, requested))
-      return insufficientResources(
-        `the agent has insufficient resources: available ${formatResources(this.available)}, requested ${formatResources(requested)}`,
-      );
-    return undefined;
   }
 
   /**

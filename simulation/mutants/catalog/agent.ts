@@ -98,8 +98,8 @@ export const agentMutants: readonly Mutant[] = [
     description: 'The agent starts a task in memory that revocable attempts still use.',
     edits: [
       {
-        file: 'actors/agent/attempts/attempt-manager.ts',
-        find: 'this.revocable.makeRoomFor(message, decorated)',
+        file: 'actors/agent/attempts/launch-admission.ts',
+        find: 'this.attempts.revocable.makeRoomFor(message, decorated)',
         replace: 'false',
       },
     ],
