@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getCurrentAccount } from '#runtime/auth/current-account.ts';
-import { tryReadText } from '#runtime/basics/try-read.ts';
+import { succeeds, tryReadText } from '#runtime/basics/try-read.ts';
 import { makeTraversable } from '#runtime/storage/traversable.ts';
 import { stopSupervisor } from '../children/stop-cluster.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
@@ -104,11 +104,10 @@ export async function startAtBoot(
 /** Signals to a waiting `mesozoo up --at-boot` that this supervisor is ready. */
 export function writeReadyFile(data: DataDirectory): void {
   if (!existsSync(data.resolve(ENVIRONMENT_FILE))) return;
-  try {
-    writeFileSync(data.resolve(READY_FILE), data.readProcesses().supervisor?.startedAt ?? '');
-  } catch {
-    // The disk is full, which the supervisor reports elsewhere. The waiting command will time out.
-  }
+  // The supervisor reports a full disk elsewhere. The waiting command will then time out.
+  succeeds(() =>
+    writeFileSync(data.resolve(READY_FILE), data.readProcesses().supervisor?.startedAt ?? ''),
+  );
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Deletes the data and the log of a coord a week after its removal from the quorum. */
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { rm, rmdir } from 'node:fs/promises';
+import { succeeds } from '#runtime/basics/try-read.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import { withoutCoord } from './local.ts';
 
@@ -14,11 +15,8 @@ const MARKER = 'removed';
 /** Call once the quorum has removed a local coord. The supervisor then stops it. */
 export function recordCoordRemoval(data: DataDirectory, coord: number): void {
   data.recordCoords(withoutCoord(data.readCoords(), coord));
-  try {
-    writeFileSync(data.resolve(`coord-${coord}/${MARKER}`), '');
-  } catch {
-    // The coord has never started, or it is being removed because its disk has failed.
-  }
+  // This fails if the coord has never started, or is being removed because its disk has failed.
+  succeeds(() => writeFileSync(data.resolve(`coord-${coord}/${MARKER}`), ''));
 }
 
 /** `nowMs` is a trusted time. Rejects with the errors of `node:fs`, or WRONG_DATA_DIRECTORY. */

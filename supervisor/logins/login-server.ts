@@ -16,6 +16,7 @@ import {
   PROOF_TIMEOUT_MS,
   send,
 } from '#runtime/auth/local-auth.ts';
+import { succeeds } from '#runtime/basics/try-read.ts';
 
 /**
  * Resolves with undefined if the account needs no login. A MesozooError is passed on to the client.
@@ -152,11 +153,8 @@ function readProofOwner(proof: string, directory: string): number | undefined {
 
 function removeEmpty(...directories: readonly string[]): void {
   for (const path of directories) {
-    try {
-      rmdirSync(path);
-    } catch {
-      // The directory was never created, or another account has put files in it. A recursive delete
-      // with the supervisor's privileges would be unsafe.
-    }
+    // The directory may not exist, or another account may have put files in it. A recursive delete
+    // with the supervisor's privileges would be unsafe.
+    succeeds(() => rmdirSync(path));
   }
 }

@@ -3,6 +3,7 @@ import type { LogLevelReply, LogLevelRequest } from '#protocol/cluster/log-api.t
 import { decode, encode } from '#protocol/core/codec.ts';
 import { type ErrorBody, MesozooError } from '#protocol/core/errors.ts';
 import { ANY_HOST, hostWritableInbox } from '#protocol/nats/subjects.ts';
+import { tryRead } from '#runtime/basics/try-read.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 
 const FIRST_REPLY_MS = 5000;
@@ -48,11 +49,9 @@ export function queryProcesses(
 
 /** Any joined host may reply, so a malformed reply must not end the command. */
 function decodeReply(payload: Uint8Array) {
-  try {
-    return decode(payload).value as unknown as LogLevelReply & { readonly error?: ErrorBody };
-  } catch {
-    return undefined;
-  }
+  return tryRead(
+    () => decode(payload).value as unknown as LogLevelReply & { readonly error?: ErrorBody },
+  );
 }
 
 export function formatLogFailure({ process, writeError, droppedLines }: LogLevelReply): string {

@@ -1,7 +1,7 @@
 /** The files in which an agent tells `mesozoo doctor` which limits it cannot enforce, and why. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { tryReadText } from '../../basics/try-read.ts';
+import { succeeds, tryReadText } from '../../basics/try-read.ts';
 
 const FILES = {
   limits: 'missing-limits.txt',
@@ -12,11 +12,8 @@ type Subject = keyof typeof FILES;
 
 /** `data` is the agent's directory. `text` is empty if the agent enforces all limits. */
 export function writeMissingLimits(data: string, text: string, subject: Subject = 'limits'): void {
-  try {
-    writeFileSync(join(data, FILES[subject]), text);
-  } catch {
-    // An agent must start on a full disk. Its log has the same text.
-  }
+  // An agent must start on a full disk. Its log has the same text.
+  succeeds(() => writeFileSync(join(data, FILES[subject]), text));
 }
 
 /** Returns undefined if no agent of this release has started in `data`. */

@@ -13,7 +13,7 @@ import {
   parseChecked,
   record,
 } from '#protocol/core/checks.ts';
-import { tryReadText } from '../../basics/try-read.ts';
+import { succeeds, tryReadText } from '../../basics/try-read.ts';
 
 /** Makes the agent requeue its tasks and stop. So does SIGUSR2. */
 export const REQUEUE_TASKS_SIGNAL = 'SIGPWR';
@@ -39,12 +39,9 @@ export function readShutdownReport(data: string): StoredShutdownReport | undefin
 }
 
 export function writeShutdownReport(data: string, report: ShutdownReport): void {
-  try {
-    writeFileSync(join(data, FILE), JSON.stringify({ ...report, atMs: Date.now() }));
-  } catch {
-    // The disk is full. The shutdown will be treated as a crash, which triggers a search for
-    // leftover tasks.
-  }
+  // On a full disk, the shutdown will be treated as a crash, which triggers a search for
+  // leftover tasks.
+  succeeds(() => writeFileSync(join(data, FILE), JSON.stringify({ ...report, atMs: Date.now() })));
 }
 
 export function removeShutdownReport(data: string): void {

@@ -4,7 +4,7 @@
  * because the processes do not outlive the page cache.
  */
 import { appendFileSync } from 'node:fs';
-import { tryReadText } from '../../basics/try-read.ts';
+import { succeeds, tryReadText } from '../../basics/try-read.ts';
 import type { ProcessStat } from './proc.ts';
 
 /** `task` stands for a signal whose recipients the agent did not choose one by one. */
@@ -30,11 +30,8 @@ export class StopRecord {
   add(recipients: readonly Recipient[]): void {
     const keys = recipients.map(toKey);
     for (const key of keys) this.keys.add(key);
-    try {
-      appendFileSync(this.path, keys.map((key) => `${key}\n`).join(''));
-    } catch {
-      // A full disk must not keep a server from its signal.
-    }
+    // A full disk must not keep a server from its signal.
+    succeeds(() => appendFileSync(this.path, keys.map((key) => `${key}\n`).join('')));
   }
 }
 

@@ -5,7 +5,7 @@
  */
 import { appendFileSync, readlinkSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { tryReadText } from '../../basics/try-read.ts';
+import { tryRead, tryReadText } from '../../basics/try-read.ts';
 import { replaceFileSync } from '../../storage/blocking-files.ts';
 
 /** A burst of launches shares one reading. */
@@ -66,12 +66,8 @@ export class MountTable {
     const absolute = resolve(path);
     const [, top, rest] = /^(\/[\w.-]+)(\/.*|)$/s.exec(absolute) ?? [];
     if (top === undefined || this.table.includes(` ${top} `)) return absolute;
-    try {
-      return resolve('/', readlinkSync(top) + rest);
-    } catch {
-      // It is no link.
-      return absolute;
-    }
+    // Reading fails if `top` is no link.
+    return tryRead(() => resolve('/', readlinkSync(top) + rest)) ?? absolute;
   }
 
   private read(): void {

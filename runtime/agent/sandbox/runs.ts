@@ -2,7 +2,7 @@
 
 import { lstatSync, mkdirSync, readFileSync, readlinkSync, symlinkSync, unlinkSync } from 'node:fs';
 import type { ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
-import { tryRead } from '../../basics/try-read.ts';
+import { succeeds, tryRead } from '../../basics/try-read.ts';
 import { getSignalName } from '../linux/signals.ts';
 import { getRecordPath, getWorkDirectory, listRuns } from './layout.ts';
 import { parseLimitation } from './limitation.ts';
@@ -104,11 +104,8 @@ export function setGrace(run: string, isActive: boolean): void {
 
 /** See `Processes.stopNotes`. The target of a short link is stored in its inode. */
 export function writeStopNote(sandbox: string, cause: string): void {
-  try {
-    symlinkSync(cause, getRecordPath(findStarted(sandbox)!.run, 'stop'));
-  } catch {
-    // The first cause stays. Where no note can be written, the wrapper records no exit either.
-  }
+  // The first cause stays. Where no note can be written, the wrapper records no exit either.
+  succeeds(() => symlinkSync(cause, getRecordPath(findStarted(sandbox)!.run, 'stop')));
 }
 
 export function readStopNote(sandbox: string): string | undefined {

@@ -3,12 +3,12 @@
  * docker compose. It never prints them. It does not overwrite an existing file, because a cluster's
  * data is accessible only with its original secrets.
  */
-import { randomBytes } from 'node:crypto';
 import { closeSync, fchmodSync, openSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { toExitCode } from '#runtime/process/exit-codes.ts';
+import { generateSecret } from '../../config/data-directory.ts';
 
 const names = ['COORD', 'MASTER', 'AGENT', 'CLIENT', 'SYSTEM', 'ROUTE'] as const;
 /** The ports on which docker-compose.yml publishes the three NATS servers. */
@@ -16,7 +16,7 @@ const clientPorts = [4222, 4223, 4224];
 
 /** Throws BAD_ARGUMENT if the file exists and `replace` is false. */
 export function writeSecrets(path: string, options: { readonly replace: boolean }): void {
-  const secrets = new Map(names.map((name) => [name, newSecret()]));
+  const secrets = new Map(names.map((name) => [name, generateSecret()]));
   const client = secrets.get('CLIENT') as string;
   const servers = clientPorts.map((port) => `nats://client:${client}@127.0.0.1:${port}`);
   const content = [
@@ -33,11 +33,6 @@ export function writeSecrets(path: string, options: { readonly replace: boolean 
   } finally {
     closeSync(descriptor);
   }
-}
-
-/** The `s_` prefix keeps nats-server from parsing the secret as a number. */
-function newSecret(): string {
-  return `s_${randomBytes(18).toString('hex')}`;
 }
 
 function openNew(path: string, flags: 'w' | 'wx'): number {

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { executorInfo } from '#protocol/frameworks/executor-api.ts';
 import { getDescriptor, type MessageDescriptor } from '#protocol/mesos/codec/descriptors.ts';
 import { taskInfo } from '#protocol/tasks/spec/task-info.ts';
-import { PREFERENCE_FIELDS, REFUSED_FIELDS } from './unread-fields.ts';
+import { REFUSED_FIELDS } from './unread-fields.ts';
 
 interface JsonSchema {
   readonly properties?: Readonly<Record<string, JsonSchema>>;
@@ -17,6 +17,21 @@ function listObjects(schema: JsonSchema): JsonSchema[] {
   const inner = schema.anyOf ?? schema.oneOf ?? (schema.items && [schema.items]);
   return inner?.flatMap(listObjects) ?? (schema.properties ? [schema] : []);
 }
+
+const VARIABLE_TYPE = 'it follows from the value, and a secret is refused';
+
+/** Fields that are accepted and dropped, each with the reason why no result changes. */
+const PREFERENCE_FIELDS: Readonly<Record<string, string>> = {
+  'container.linux_info.share_cgroups':
+    'clients send its default; every task has its own limits, which is the stricter choice',
+  'container.network_infos.labels': 'they are metadata for CNI plug-ins, of which there are none',
+  'resources.allocation_info': 'it repeats the role of the offer',
+  'resources.reservation.role': "in this format, the resource's own role counts",
+  'resources.reservation.type': 'in this format, every reservation is dynamic',
+  'command.environment.variables.type': VARIABLE_TYPE,
+  'health_check.command.environment.variables.type': VARIABLE_TYPE,
+  'check.command.command.environment.variables.type': VARIABLE_TYPE,
+};
 
 const listed = Object.keys({ ...REFUSED_FIELDS, ...PREFERENCE_FIELDS });
 

@@ -1,8 +1,8 @@
 /**
  * The fields of Mesos' `TaskInfo` and `ExecutorInfo` that a launch cannot obey. Our schemas drop the
  * fields that they lack, so the task would run without them: for example, with every capability.
- * Each such field is therefore refused, or listed as a preference. A test compares the lists with
- * Mesos' messages.
+ * Each such field is therefore refused, unless the test lists it as a preference, which changes no
+ * result. The test compares both lists with Mesos' messages.
  */
 
 import { MIB } from '#protocol/core/units.ts';
@@ -105,21 +105,6 @@ export const REFUSED_FIELDS: Readonly<Record<string, Refusal>> = {
   }),
   ...prefixPaths('health_check.command', checkCommandFields),
   ...prefixPaths('check.command.command', checkCommandFields),
-};
-
-const VARIABLE_TYPE = 'it follows from the value, and a secret is refused';
-
-/** Fields that are accepted and dropped, each with the reason why no result changes. */
-export const PREFERENCE_FIELDS: Readonly<Record<string, string>> = {
-  'container.linux_info.share_cgroups':
-    'clients send its default; every task has its own limits, which is the stricter choice',
-  'container.network_infos.labels': 'they are metadata for CNI plug-ins, of which there are none',
-  'resources.allocation_info': 'it repeats the role of the offer',
-  'resources.reservation.role': "in this format, the resource's own role counts",
-  'resources.reservation.type': 'in this format, every reservation is dynamic',
-  'command.environment.variables.type': VARIABLE_TYPE,
-  'health_check.command.environment.variables.type': VARIABLE_TYPE,
-  'check.command.command.environment.variables.type': VARIABLE_TYPE,
 };
 
 const refusals = Object.entries(REFUSED_FIELDS).map(

@@ -38,11 +38,8 @@ function hasRunContainers(data: string): boolean {
 }
 
 function remember(file: string, socket: string): void {
-  try {
-    replaceFileSync(file, socket);
-  } catch {
-    // An agent must start on a full disk.
-  }
+  // An agent must start on a full disk.
+  succeeds(() => replaceFileSync(file, socket));
 }
 
 function toPath(url = ''): string | undefined {
