@@ -8,7 +8,7 @@ const BLOCK_BYTES = limits.outputChunkBytes;
 
 export class ByteBlocks {
   private readonly blocks: Uint8Array[] = [];
-  /** Offset of the first block. */
+  /** Offset of the first block. The blocks cover `first` up to `end`, and all but the last are full. */
   private first = 0;
   /** The offset after the last byte. */
   end = 0;

@@ -10,6 +10,7 @@ import {
   type ChannelMessage,
   type ChannelMessages,
 } from '#protocol/agents/attachment.ts';
+import { assert } from '#protocol/core/errors.ts';
 import type { Pipe, PipeHandlers } from '../ports/processes.ts';
 import { ByteBlocks } from './byte-blocks.ts';
 
@@ -43,6 +44,9 @@ export class ByteChannel {
   private isClosed = false;
   private pipeIsClosed = false;
 
+  // `acknowledged`, `sent` and `sendableUpTo` count from our first byte, as `buffer` does. Whatever
+  // the peer sends, acknowledged <= sent <= buffer.end, and `buffer` has every byte from
+  // `acknowledged` on. `sent` may exceed `sendableUpTo`, because the peer's window can shrink.
   private readonly buffer = new ByteBlocks();
   /** The peer's offset of our first byte. Known from its first acknowledgement. */
   private base: number | undefined;
@@ -50,6 +54,7 @@ export class ByteChannel {
   private sent = 0;
   private sendableUpTo = 0;
   private hasEnded = false;
+  /** Implies `hasEnded`, and sent === buffer.end. */
   private endIsSent = false;
   private isPaused = false;
   private ticksWithoutProgress = 0;
@@ -143,6 +148,7 @@ export class ByteChannel {
   private send(data: Uint8Array): void {
     const offset = this.base! + this.sent;
     this.sent += data.length;
+    assert(this.acknowledged <= this.sent && this.sent <= this.buffer.end, 'sent is out of range');
     this.endIsSent = this.hasEnded && this.sent === this.buffer.end;
     const { channel, sendMessage } = this.options;
     sendMessage({ type: 'data', channel, offset, data, end: this.endIsSent });

@@ -24,9 +24,11 @@ export const PATIENCE_MS = 60_000;
 
 export class OrderSchedule {
   readonly sinceMs: number;
+  /** All orders since `sinceMs`. Nothing lowers it, so no sequence of checks can exceed the budget. */
   private orders = 0;
-  /** The orders that count for the delay. */
+  /** The latest of `orders`, which count for the delay: 0 <= streak <= orders. */
   private streak = 0;
+  /** The time of the last order, or `sinceMs` before the first. */
   private orderedAtMs: number;
   private notBeforeMs = 0;
   private hasFailed = false;

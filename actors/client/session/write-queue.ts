@@ -67,7 +67,7 @@ export class WriteQueue {
   private readonly onAnswered: () => void;
   private lastNumber = 0;
   private readonly waiting = new Denque<Write>();
-  /** Keyed by write number, in ascending order. */
+  /** By write number. The numbers here and then in `waiting` are consecutive, up to `lastNumber`. */
   private readonly inFlight = new Map<number, Write>();
   private gapResentAtMs = Number.NEGATIVE_INFINITY;
 
@@ -156,6 +156,7 @@ export class WriteQueue {
       const [lowest] = this.inFlight.keys();
       // The window is a range of numbers, because the quorum caches only that many recent replies.
       if (lowest !== undefined && next.number >= lowest + WRITES_IN_FLIGHT_MAX) return;
+      assert(next.number === (lowest ?? next.number) + this.inFlight.size, 'a write is missing');
       this.waiting.shift();
       this.inFlight.set(next.number, next);
       this.send(next);

@@ -9,6 +9,7 @@
  */
 import { z } from 'zod';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import { assert } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
@@ -65,7 +66,10 @@ interface Suspicion extends z.output<typeof storedSuspicion> {
   isDoubted: boolean;
   isNamed: boolean;
   pauseMs: number;
-  /** The end of the current pause, in monotonic time. */
+  /**
+   * The end of the current pause, in monotonic time. It implies `lastFailure`, and at least
+   * `FAILURES_MIN` failures. A named host may have neither, because they are not stored.
+   */
   pausedUntilMs: number | undefined;
 }
 
@@ -196,7 +200,8 @@ export class SuspectHostTracker implements SuspectHosts {
     for (const suspicion of this.list()) {
       const { hostname, lastFailure, pausedUntilMs, successes, isNamed } = suspicion;
       if (isNamed || pausedUntilMs === undefined) continue;
-      const { run, atMs } = lastFailure!;
+      assert(lastFailure && suspicion.failures.size >= FAILURES_MIN, 'a pause has no cause');
+      const { run, atMs } = lastFailure;
       const hasEvidence =
         !suspicion.isDoubted &&
         successes.length === SUCCESSES_MIN &&

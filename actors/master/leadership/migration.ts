@@ -24,6 +24,10 @@ export class TreeMigration {
   private readonly frameworkId: FrameworkId;
   /** The launches of submitted tasks that have a znode of their own. */
   private readonly launches = new Map<AttemptId, SeparateLaunch>();
+  /**
+   * True from the sending of the folded tasks until `takeChanges`. So neither the deletion of
+   * `launches` nor the cluster version can be committed before the folds.
+   */
   private isStampDue = false;
 
   constructor(kernel: Kernel, bundledId: FrameworkId) {

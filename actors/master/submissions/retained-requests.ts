@@ -2,6 +2,7 @@
  * The task requests that this master has heard, minus those that have a receipt. Requests with the
  * same digest are interchangeable, so a receipt removes the oldest copy: only their number matters.
  */
+import { assert } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Delivery } from '../../ports/actor.ts';
 import { addMessageId, decodeIfValid } from '../api/nats/request-checks.ts';
@@ -29,8 +30,12 @@ const TRUNCATED_BYTES_MAX = 16 * 1024 * 1024;
 export class RetainedRequests {
   /** In order of arrival. */
   readonly all = new Set<Retained>();
-  /** By digest. `sinceMs` is the monotonic time since which there has always been a copy. */
+  /**
+   * The requests of `all`, each once and in the same order. No set is empty. `sinceMs` is the
+   * monotonic time since which there has always been a copy.
+   */
   private readonly byDigest = new Map<string, { copies: Set<Retained>; sinceMs: number }>();
+  /** The sum of `countBytes` over `all`. */
   private bytes = 0;
 
   get isFull(): boolean {
@@ -71,6 +76,7 @@ export class RetainedRequests {
     const { copies } = this.byDigest.get(request.digest)!;
     copies.delete(request);
     if (copies.size === 0) this.byDigest.delete(request.digest);
+    assert(this.all.size > 0 || this.bytes === 0, 'bytes are counted for no request');
   }
 }
 

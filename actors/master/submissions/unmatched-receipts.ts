@@ -16,7 +16,7 @@ export const LATE_TICKS = limits.requestDelayMs / TICK_MS + 2;
 export const STANDBY_DOUBT_TICKS = 30;
 
 export class UnmatchedReceipts {
-  /** `ticks` have passed since the last `add` or `renew`. */
+  /** Each `count` is positive. `ticks` have passed since the last `add` or `renew`. */
   private readonly byDigest = new Map<string, { count: number; ticks: number }>();
 
   get isEmpty(): boolean {

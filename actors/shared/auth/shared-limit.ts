@@ -144,6 +144,7 @@ export function checkTable(
 
 /** Counts a table that is too large, or changes too often, to be summed up for each request. */
 export class OwnerCounts implements TableUsage {
+  /** The sum of `byOwner`, in which no amount is 0. */
   total = 0;
   private readonly byOwner = new Map<string, number>();
 

@@ -3,7 +3,7 @@
  * Each request names its bytes, so repeating one is all that resumption takes.
  */
 import { open } from 'node:fs/promises';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { assert, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { FileBatch, FileChunk } from '#protocol/tasks/spec/task-files.ts';
 
@@ -30,6 +30,7 @@ export async function* readChunks(
   from: number,
   to: number,
 ): AsyncGenerator<Uint8Array> {
+  // The requests in `window` cover `offset` up to `requestedUpTo`, in order and without a gap.
   const window: { readonly length: number; readonly reply: Promise<FileChunk> }[] = [];
   let lengthMax: number = limits.rawChunkBytes;
   let nextLength = FIRST_LENGTH_BYTES;
@@ -61,6 +62,7 @@ export async function* readChunks(
       window.length = 0;
       requestedUpTo = offset;
     }
+    assert(window.length > 0 || offset === requestedUpTo, 'a requested range was skipped');
     yield data;
   }
 }

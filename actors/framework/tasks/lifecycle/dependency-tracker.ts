@@ -2,6 +2,7 @@
 
 import type { CommitSlicer, WeightedSteps } from '#actors/core/commit-slicer.ts';
 import type { Clock } from '#actors/ports/actor.ts';
+import { assert } from '#protocol/core/errors.ts';
 import { normalizeDependencies, SAME_ELEMENT } from '#protocol/tasks/task-request.ts';
 import { type Condition, evaluateAll, getEndOfDelaysMs, type Wait } from '../model/condition.ts';
 import { recordChanges } from '../model/request.ts';
@@ -19,11 +20,14 @@ export interface DependencyTrackerDeps {
 
 export class DependencyTracker {
   private readonly deps: DependencyTrackerDeps;
-  /** Of each blocked task. A wait keeps its dependencies in the tree, so that a new leader finds them. */
+  /**
+   * Of each blocked task: the inverse of `Wait.tasks`. A wait keeps its dependencies in the tree, so
+   * that a new leader finds them: it has one pin for each condition, however many tasks share it.
+   */
   private readonly waits = new Map<Task, Wait>();
   /** The undecided wait that a further task with the same list may join. */
   private readonly joinable = new Map<Wait['list'], Wait>();
-  /** The dependencies that a task keeps in the tree although it is not blocked. */
+  /** The dependencies that a task which is not in `waits` keeps in the tree, with one pin each. */
   private readonly kept = new Map<Task, readonly Task[]>();
   /** Tasks whose dependents must be re-evaluated. A work list avoids recursion on long chains. */
   private readonly worklist = new Set<Task>();
@@ -135,7 +139,7 @@ export class DependencyTracker {
 
   /** Stops watching and pinning the task's dependencies. */
   private release(task: Task): void {
-    for (const on of this.kept.get(task) ?? []) on.pins -= 1;
+    for (const on of this.kept.get(task) ?? []) removePin(on);
     this.kept.delete(task);
     const wait = this.waits.get(task);
     if (wait === undefined) return;
@@ -143,7 +147,7 @@ export class DependencyTracker {
     wait.tasks.delete(task);
     if (wait.tasks.size > 0) return;
     this.close(wait);
-    for (const { on } of wait.conditions) on.pins -= 1;
+    for (const { on } of wait.conditions) removePin(on);
   }
 
   /** Stops watching the dependencies, and lets no further task join. */
@@ -174,6 +178,11 @@ export class DependencyTracker {
     for (const on of needed) on.pins += 1;
     if (needed.length > 0) this.kept.set(task, needed);
   }
+}
+
+function removePin(task: Task): void {
+  assert(task.pins > 0, 'a dependency has lost its pin');
+  task.pins -= 1;
 }
 
 function isEqual(a: Wait, b: Wait): boolean {

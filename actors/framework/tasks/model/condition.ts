@@ -9,6 +9,7 @@ export interface Wait {
   readonly list: TaskRequest['dependsOn'];
   readonly isAny: boolean;
   readonly conditions: readonly Condition[];
+  /** The undecided `conditions`. Exactly these lead to this wait in their task's `dependents`. */
   readonly open: Set<Condition>;
   readonly tasks: Set<Task>;
 }

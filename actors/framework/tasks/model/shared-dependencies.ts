@@ -29,7 +29,12 @@ export function shareDependencies(holder: { dependsOn?: DependencyList } | undef
 
 /** Counts the dependencies of some tasks. An owner's further tasks with a list count less. */
 export class DependencyCounts {
+  /** Each owner's first task with a list counts its length, and each further one `weighRepeated`. */
   readonly usage = new OwnerCounts();
+  /**
+   * How many tasks have each shareable list; no total is 0. Lists are compared by identity, so a
+   * task must be removed with the very list with which it was added.
+   */
   private readonly holders = new Map<DependencyList, OwnerCounts>();
 
   /** Returns by how much one more task with this list, or one less, would change the count. */

@@ -46,7 +46,10 @@ export interface Attempt extends AttemptView {
   readonly series?: AttemptId;
 }
 
-/** The fields that have the same form in memory and in the state znode. */
+/**
+ * The fields that have the same form in memory and in the state znode. task-consistency.ts checks
+ * how they relate to the chart. It asserts nothing else, because any release may have stored them.
+ */
 export interface StoredTaskFields {
   /** The operator or role manager who holds the task. Unset for a hold that the owner may release. */
   heldBy?: string | undefined;
@@ -57,6 +60,10 @@ export interface StoredTaskFields {
   holdCause?: HoldCause | undefined;
   /** The highest priority that the owner may set, if a manager has decided it. The default is 0. */
   priorityMax?: number | undefined;
+  /**
+   * The number of `attempt`, or 0 without one. `earlier.attempts` are those directly before it, so
+   * attempt n is at the index n - attempts, counted from the end.
+   */
   attempts: number;
   /** A host of `attempt`, on which that has failed or lacked memory. The next attempt avoids it. */
   failedOn?: string | undefined;
@@ -146,7 +153,7 @@ export interface Task extends StoredTaskFields {
   requestState?: 'unsent' | 'sent' | undefined;
   /** The tasks that wait for this one, by condition. */
   dependents?: Map<Condition, Wait>;
-  /** The number of dependents and pending notifications that keep this task from being archived. */
+  /** The number of waits, dependents and pending notifications that keep this task from being archived. */
   pins: number;
   /** Read from a record of the history that no longer has the script, environment and files. */
   isCompacted?: true | undefined;
@@ -276,7 +283,7 @@ export interface ArrayElement {
 
 /** See requeues.ts. The counts begin again when the task is released at a limit, or reopened. */
 export interface Requeues {
-  /** The losses that count. */
+  /** The losses that count: each single one, and those of `massLosses` beyond their limit. */
   readonly losses?: number | undefined;
   /** The losses of several hosts at once. */
   readonly massLosses?: number | undefined;

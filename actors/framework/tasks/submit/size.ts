@@ -17,7 +17,8 @@ export function validateSize(submission: Submission, bytesMax: number): void {
   const { request } = submission;
   // Inherited artifact locations count twice, because they are also stored in the growing state
   // znode.
-  const bytes = measureEncrypted(submission) + measureJson(submission.artifacts ?? {});
+  const artifactBytes = Buffer.byteLength(JSON.stringify(submission.artifacts ?? {}));
+  const bytes = measureEncrypted(submission) + artifactBytes;
   if (bytes > bytesMax)
     throw new MesozooError(
       'PAYLOAD_TOO_LARGE',
@@ -79,8 +80,4 @@ export function validateValues({
       'PAYLOAD_TOO_LARGE',
       `a value of ${longest} characters in ${placeholders} placeholders is too large: read it from $MESOZOO_VALUE`,
     );
-}
-
-function measureJson(value: object): number {
-  return Buffer.byteLength(JSON.stringify(value));
 }
