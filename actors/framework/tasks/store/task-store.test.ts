@@ -88,3 +88,16 @@ test('tasks that exchange their resources release them before either is launched
   const phases = ['queued', 'queued', 'staging', 'staging'];
   expect(writes).toMatchObject(phases.map((phase) => ({ data: Buffer.from(phase) })));
 });
+
+test('an ended task whose dependencies were changed leaves none counted when it is reopened', () => {
+  const taskStore = new TaskStore((name) => ({ name, allowance: 'all' }));
+  const task = createTask('ended', 'finished');
+  const dependsOn = Array.from({ length: 20 }, (_, index) => `other-${index}`);
+  task.request = submitRequest.parse({ name: 't', command: 'true', dependsOn });
+  taskStore.addRecovered(task);
+  expect(taskStore.endedDependencies.usage.total).toBe(20);
+  task.request = { ...task.request, dependsOn: task.request.dependsOn.slice(0, 1) };
+  task.chart = createTask('ended', 'blocked').chart;
+  taskStore.reopened(task, 'TASK_FINISHED');
+  expect(taskStore.endedDependencies.usage.total).toBe(0);
+});

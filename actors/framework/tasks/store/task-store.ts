@@ -14,7 +14,7 @@ import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { countUncreated } from '../model/array-progress.ts';
 import { isUserKey, TASK_REFERENCE } from '../model/identity.ts';
-import { DependencyCounts } from '../model/shared-dependencies.ts';
+import { DependencyCounts, type DependencyList } from '../model/shared-dependencies.ts';
 import { withoutContent } from '../model/submission.ts';
 import { getLastNumber, getSubmittedTask, type Task } from '../model/task.ts';
 import { buildDeleteWrites, buildWrites, type StateEncoder } from '../model/task-codec.ts';
@@ -48,8 +48,11 @@ export class TaskStore {
   /** Task counts by state. Array elements are counted, arrays are not. */
   private readonly counts = new Map<TaskState, number>(taskStates.map((state) => [state, 0]));
   private readonly liveArrays = new Set<Task>();
-  /** Ordered by end time. */
-  private readonly endedTasks = new Set<Task>();
+  /**
+   * Ordered by end time, each with the list that `endedDependencies` counts for it. A requeue may
+   * replace the task's own list before the task is reopened.
+   */
+  private readonly endedTasks = new Map<Task, DependencyList>();
   /** Unwritten changes, in the order in which the tasks first changed. */
   private dirty: Changes = new Map();
   /** Copies of tasks as they were between two attempts, which are written before `dirty`. */
@@ -159,7 +162,7 @@ export class TaskStore {
   }
 
   ended(): Iterable<Task> {
-    return this.endedTasks;
+    return this.endedTasks.keys();
   }
 
   nextNumber(): number {
@@ -319,17 +322,17 @@ export class TaskStore {
 
   /** Returns whether the task had ended. */
   private forgetEnd(task: Task): boolean {
-    if (!this.endedTasks.delete(task)) return false;
-    this.endedDependencies.add(task.owner, task.request.dependsOn, -1);
-    return true;
+    const counted = this.endedTasks.get(task);
+    if (counted !== undefined) this.endedDependencies.add(task.owner, counted, -1);
+    return this.endedTasks.delete(task);
   }
 
   private recordEnd(task: Task): void {
     if (!this.endedTasks.has(task)) {
       this.liveLimit.count(task, -1);
       this.endedDependencies.add(task.owner, task.request.dependsOn, 1);
+      this.endedTasks.set(task, task.request.dependsOn);
     }
-    this.endedTasks.add(task);
     this.liveArrays.delete(task);
     // Free the payload, which a retry reads from the znode. A task that ends immediately has no
     // znode yet, and must keep it.
