@@ -223,7 +223,10 @@ export interface Storage {
    * any part of the unsaved data, not only a suffix, may still hold the old bytes.
    */
   write(name: string, at: number, pieces: readonly Uint8Array[], saved: SaveCallback): void;
-  /** Replaces the file atomically: after a crash it has either the old or the new content. */
+  /**
+   * Replaces the file atomically: after a crash it has either the old or the new content. Queued
+   * replacements of different files share one sync, and a crash before it may keep any of them.
+   */
   replace(name: string, content: Uint8Array, saved: SaveCallback): void;
   /** Like `replace`, for large content that is written in chunks. */
   createAtomic(name: string): AtomicFileWriter;

@@ -3,7 +3,7 @@
  *
  * Operations run one at a time, in call order. Consecutive appends to one file share one write and
  * one `fdatasync` (group commit). Creations, renames and removals are made durable by syncing the
- * directory.
+ * directory, which consecutive replacements of different files share too.
  *
  * Writes and syncs run in the thread pool, so that a stalled disk does not stop the process
  * (docs/design/storage.md#syncs-on-a-worker-thread). Only reads, and the opening and `truncate` of
@@ -49,6 +49,8 @@ const unlinkFile = promisify(unlink);
 export const TEMPORARY_PREFIX = '.new-';
 /** The number of files that are kept open for further writes. */
 const OPEN_FILES_MAX = 16;
+/** The number of files that are replaced together. Each takes a descriptor. */
+const REPLACEMENTS_MAX = 64;
 /** Larger files are freed in the background, because freeing takes about a millisecond per 4 MB. */
 const INLINE_FREE_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -58,8 +60,16 @@ interface Write extends FileWrite {
   readonly saved: SaveCallback;
 }
 
+interface Replacement {
+  readonly kind: 'replace';
+  readonly name: string;
+  readonly content: Uint8Array;
+  readonly saved: SaveCallback;
+}
+
 type Operation =
   | Write
+  | Replacement
   | {
       readonly kind: 'other';
       readonly names: readonly string[];
@@ -143,18 +153,7 @@ class FileStorage implements Storage {
 
   replace(name: string, content: Uint8Array, saved: SaveCallback): void {
     validateName(name);
-    const write = async () => {
-      const temporary = join(this.directory, TEMPORARY_PREFIX + name);
-      const descriptor = await openFile(temporary, 'w', 0o600);
-      try {
-        await writeFully(descriptor, 0, [content]);
-        await syncAll(descriptor);
-      } finally {
-        await closeFile(descriptor);
-      }
-      await this.renameDurably(temporary, name);
-    };
-    this.addOperation([name], saved, () => this.withSpace(write));
+    this.add({ kind: 'replace', name, content, saved });
   }
 
   createAtomic(name: string): AtomicFileWriter {
@@ -302,19 +301,32 @@ class FileStorage implements Storage {
     this.processing = undefined;
   }
 
-  /** Dequeues the next operation, merging consecutive appends to the same file. */
-  private dequeue(): Operation | undefined {
+  /** Dequeues the next operation, merged with those that can share its sync. */
+  private dequeue(): Exclude<Operation, Replacement> | undefined {
     const first = this.queue.shift();
+    if (first?.kind === 'replace') {
+      const group = [first];
+      while (joinsReplacements(this.queue[0], group)) group.push(this.queue.shift() as Replacement);
+      const run = () => this.withSpace(() => this.replaceAll(group));
+      return { kind: 'other', names: group.map(({ name }) => name), run, saved: answerAll(group) };
+    }
     if (first?.kind !== 'write' || first.at !== undefined) return first;
     const appends = [first];
     while (isAppendTo(this.queue[0], first.name)) appends.push(this.queue.shift() as Write);
-    return {
-      ...first,
-      pieces: appends.flatMap(({ pieces }) => pieces),
-      saved: (failure) => {
-        for (const append of appends) append.saved(failure);
-      },
-    };
+    return { ...first, pieces: appends.flatMap(({ pieces }) => pieces), saved: answerAll(appends) };
+  }
+
+  private async replaceAll(group: readonly Replacement[]): Promise<void> {
+    const getTemporary = (name: string) => join(this.directory, TEMPORARY_PREFIX + name);
+    const writes = group.map(({ name, content }) => writeSynced(getTemporary(name), content));
+    // No write may still be running when a failed group is repeated.
+    await Promise.allSettled(writes);
+    await Promise.all(writes);
+    for (const { name } of group) {
+      await this.closeIfOpen(name);
+      await renameFile(getTemporary(name), this.path(name));
+    }
+    await this.syncDirectory();
   }
 
   private async writeAndSync(operation: Write): Promise<void> {
@@ -380,11 +392,32 @@ function validateName(name: string): void {
 }
 
 function getFileNames(operation: Operation): readonly string[] {
-  return operation.kind === 'write' ? [operation.name] : operation.names;
+  return operation.kind === 'other' ? operation.names : [operation.name];
 }
 
 function isAppendTo(operation: Operation | undefined, name: string): boolean {
   return operation?.kind === 'write' && operation.name === name && operation.at === undefined;
+}
+
+function joinsReplacements(next: Operation | undefined, group: readonly Replacement[]): boolean {
+  if (next?.kind !== 'replace' || group.length === REPLACEMENTS_MAX) return false;
+  return group.every(({ name }) => name !== next.name);
+}
+
+function answerAll(operations: readonly Operation[]): SaveCallback {
+  return (failure) => {
+    for (const { saved } of operations) saved(failure);
+  };
+}
+
+async function writeSynced(path: string, content: Uint8Array): Promise<void> {
+  const descriptor = await openFile(path, 'w', 0o600);
+  try {
+    await writeFully(descriptor, 0, [content]);
+    await syncAll(descriptor);
+  } finally {
+    await closeFile(descriptor);
+  }
 }
 
 function withStorageErrors<Result>(action: string, run: () => Result): Result {

@@ -71,6 +71,19 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
       expect(answered).toEqual(['append', 'write', 'replace', 'rename', 'remove']);
     });
 
+    it('keeps the last of many replacements of each file, and answers them in order', async () => {
+      const { storage, settle } = await create();
+      const order: number[] = [];
+      const indices = [...Array(150).keys()];
+      for (const index of indices)
+        storage.replace(`file-${index % 70}`, text(`${index}`), () => order.push(index));
+      await until(settle, () => order.length === indices.length);
+      expect(order).toEqual(indices);
+      const reopened = await reopen();
+      for (const index of indices.slice(-70))
+        expect(read(reopened, `file-${index % 70}`)).toBe(`${index}`);
+    });
+
     it('executes operations in order and completes each once', async () => {
       const { storage, settle } = await create();
       const order: number[] = [];
