@@ -54,6 +54,18 @@ test.each([
   expect((await run(script, more)).duringShutdown).toBe(true);
 });
 
+test('systemd is not asked about a command that the agent is stopping', async () => {
+  setState('stopping');
+  const sandbox = `task.${++count}`;
+  const spec = { sandbox, argv: ['/bin/sleep', '600'], env: {} };
+  const identity = await new Promise((done) => processes.launch(spec, done));
+  const ended = watch(sandbox, identity as ProcessIdentity);
+  processes.signal(identity as ProcessIdentity, 'SIGTERM');
+  const end = await ended;
+  expect(end).toMatchObject({ signal: 'SIGTERM' });
+  expect(end.duringShutdown).toBeUndefined();
+});
+
 test.each([
   ['0 1 1 clean stopping', true],
   ['143 1 1 clean up', undefined],

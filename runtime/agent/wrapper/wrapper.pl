@@ -116,13 +116,14 @@ sub run {
   my $is_clean = $may_reuse && can_reuse_cgroups() || kill_remaining();
   # We ask systemd whether the host is shutting down, because a command that the shutdown has ended is lost, not failed
   # (docs/design/agents.md#restarts-and-shutdowns). The question takes longer than a brief command does. So we skip it
-  # if a brief command has succeeded, and we have not been sent a signal ourselves.
+  # if a brief command has succeeded, and we have not been sent a signal ourselves. We skip it too for a command that
+  # the agent is stopping, which has no result of its own, whatever its status.
+  my $is_stopped = -l "$request->{records}grace";
   syscall $NUMBER{sigpending}, my $pending = $EMPTY_SET, 8;
   my $is_calm = !$status && $pending eq $EMPTY_SET && $now - $started_at < $BRIEF_TICKS;
-  my @host_state = $is_calm ? () : read_host_state();
-  # A command that the agent is stopping has no result of its own, whatever its status.
+  my @host_state = $is_calm || $is_stopped ? () : read_host_state();
   my $is_long = length $request->{sync_after_ms} && ($now - $started_at) * 10 > $request->{sync_after_ms};
-  my $has_result = $is_long && $pid && !-l "$request->{records}grace";
+  my $has_result = $is_long && $pid && !$is_stopped;
   # The next two steps can take many seconds. After a power cut in them, the command must not run again.
   record_result($request, join ' ', $status, $microseconds, $kib_max, @exceeded, @host_state) if $has_result;
   remove_temporary();
