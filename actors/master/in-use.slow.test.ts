@@ -93,6 +93,25 @@ test.each(Object.keys(uses))('a record stays for a week after its %s, across fai
   expect(paths.filter((path) => path.startsWith(`${treePaths.uses}/key`))).toEqual([]);
 });
 
+test('tasks with one long list of dependencies keep them until the last has ended', () => {
+  const dependsOn = Array.from({ length: 20 }, () => cluster.submit({ name: 'prepare' }));
+  passDays(1);
+  const users = ['a', 'b', 'c'].map((name) => cluster.submit({ name, dependsOn, held: true }));
+  cluster.ask('task.kill', { taskId: users[0] });
+  expect(askUse().live).toEqual([
+    [1, 20],
+    [22, 23],
+  ]);
+  failOver();
+  cluster.ask('task.kill', { taskId: users[1] });
+  passDays(30);
+  expect(dependsOn.every(hasRecord)).toBe(true);
+  cluster.ask('task.kill', { taskId: users[2] });
+  expect(askUse().live).toEqual([]);
+  passDays(8);
+  expect(dependsOn.some(hasRecord)).toBe(false);
+});
+
 test('the uses of many days take a bounded number of znodes, and none is forgotten', () => {
   for (let day = 0; day < 60; day++) {
     cluster.submit({ name: 'sweep', array: { indices: '1' } });

@@ -63,6 +63,8 @@ class JobSubmission {
   private readonly withOwnKey: ReadonlySet<string>;
   /** The tasks to send, in dependency order. */
   private queue: readonly JobTask[];
+  /** The last list with its ids. The tasks of a stage have the same list, and follow each other. */
+  private resolved: { list: JobTask['dependsOn']; ids: SubmitInput['dependsOn'] } | undefined;
   private next = 0;
   private outstanding = 0;
   private outstandingMax = OUTSTANDING_MAX;
@@ -118,12 +120,7 @@ class JobSubmission {
       const reply = await this.deps.submit({
         idempotencyKey: `${this.run}/${task.name}`,
         ...task.request,
-        dependsOn: task.dependsOn.map(({ task: name, ...how }) => {
-          const taskId =
-            this.submitted.get(name)?.taskId ??
-            deriveTaskId(`${this.run}/${name}`, this.deps.owner ?? LOCAL_USER);
-          return how.when === undefined ? taskId : { taskId, ...how };
-        }),
+        dependsOn: this.resolveNames(task.dependsOn),
       });
       this.onAccepted(task, { name: task.name, ...reply });
     } catch (error) {
@@ -139,6 +136,18 @@ class JobSubmission {
     }
     this.outstanding -= 1;
     this.sendMore();
+  }
+
+  private resolveNames(list: JobTask['dependsOn']): SubmitInput['dependsOn'] {
+    if (list === this.resolved?.list) return this.resolved.ids;
+    const ids = list.map(({ task: name, ...how }) => {
+      const taskId =
+        this.submitted.get(name)?.taskId ??
+        deriveTaskId(`${this.run}/${name}`, this.deps.owner ?? LOCAL_USER);
+      return how.when === undefined ? taskId : { taskId, ...how };
+    });
+    this.resolved = { list, ids };
+    return ids;
   }
 
   private onAccepted(task: JobTask, submitted: SubmittedTask): void {

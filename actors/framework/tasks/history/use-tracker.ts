@@ -16,6 +16,7 @@ import { numberRanges } from '#protocol/agents/use-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { IndexSet } from '#protocol/tasks/arrays/index-ranges.ts';
+import { isShareable } from '#protocol/tasks/dependency-weight.ts';
 import { AUTOMATIC_KEY_PREFIX, DAY_MS } from '#protocol/tasks/history-api.ts';
 import {
   EVICTIONS_MAX,
@@ -27,6 +28,7 @@ import {
 import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { deriveTaskId, isUserKey } from '../model/identity.ts';
+import type { DependencyList } from '../model/shared-dependencies.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 
@@ -53,6 +55,20 @@ interface Workflow {
   storedTasks: number;
 }
 
+/** The numbers of the tasks in a list of dependencies, which are counted once for all its holders. */
+interface ListUse {
+  readonly list: DependencyList;
+  readonly numbers: readonly number[];
+  holders: number;
+}
+
+interface References {
+  /** The request from which the others were derived. */
+  readonly request: Task['request'];
+  readonly own: readonly number[];
+  readonly dependencies: ListUse;
+}
+
 export class UseTracker {
   /**
    * What a new leader could not derive from the tasks in the tree: the periods, the workflows of
@@ -62,8 +78,11 @@ export class UseTracker {
   private readonly taskStore: TaskStore;
   private readonly clock: TrustedClock;
   private readonly periodMs: number;
-  /** What each live task refers to, and the request from which that was derived. */
-  private readonly references = new Map<Task, { request: Task['request']; numbers: number[] }>();
+  /** What each live task refers to. */
+  private readonly references = new Map<Task, References>();
+  /** Only uses that have holders, and of which every task was found, so that they cannot change. */
+  private readonly sharedUses = new Map<DependencyList, ListUse>();
+  /** For each number, how many `own` and `ListUse.numbers` of `references` have it. */
   private readonly referenceCounts = new Map<number, number>();
   /** The keys of `referenceCounts`. */
   private readonly referenced = new IndexSet();
@@ -220,27 +239,47 @@ export class UseTracker {
   }
 
   private resolve(task: Task): void {
-    const before = this.references.get(task)?.numbers ?? [];
-    const numbers = listNumbers(task);
+    const before = this.references.get(task);
+    const { request } = task;
     this.unresolved.delete(task);
+    const dependencies = this.sharedUses.get(request.dependsOn) ?? this.findDependencies(task);
+    const own = listNumbers(task);
+    this.references.set(task, { request, own, dependencies });
+    this.count(own, 1);
+    if (++dependencies.holders === 1) this.count(dependencies.numbers, 1);
+    if (before !== undefined) this.uncount(before);
+  }
+
+  private findDependencies(task: Task): ListUse {
+    const list = task.request.dependsOn;
+    const found: Task[] = [];
     for (const { taskId } of normalizeDependencies(task.request))
       try {
         const dependency = this.taskStore.findStrictly(taskId);
-        if (dependency !== undefined) numbers.push(...listNumbers(dependency));
+        if (dependency !== undefined) found.push(dependency);
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         // Another master may have the dependency. Until we know its number, nothing expires.
         this.unresolved.add(task);
       }
-    this.references.set(task, { request: task.request, numbers });
-    this.count(numbers, 1);
-    this.count(before, -1);
+    const use = { list, numbers: found.flatMap(listNumbers), holders: 0 };
+    if (isShareable(list) && found.length === list.length) this.sharedUses.set(list, use);
+    return use;
   }
 
   private release(task: Task): void {
-    this.count(this.references.get(task)?.numbers ?? [], -1);
+    const references = this.references.get(task);
+    if (references !== undefined) this.uncount(references);
     this.references.delete(task);
     this.unresolved.delete(task);
+  }
+
+  private uncount({ own, dependencies }: References): void {
+    this.count(own, -1);
+    if (--dependencies.holders > 0) return;
+    this.count(dependencies.numbers, -1);
+    if (this.sharedUses.get(dependencies.list) === dependencies)
+      this.sharedUses.delete(dependencies.list);
   }
 
   private count(numbers: readonly number[], change: 1 | -1): void {
