@@ -32,11 +32,11 @@ export function tuneForShortLivedObjects(): void {
 
 /**
  * For processes through which output and files pass. By default, their small heap gets a major GC
- * for every 5 MiB of buffers, which costs twice as much as moving the bytes.
+ * for every 5 MiB of buffers, which costs twice as much as moving the bytes. They do without
+ * `countBuffersWithHeap`: dead buffers would raise the next limit, and memory grow with the transfer.
  */
 export function tuneForBulkData(): void {
   reduceMajorGcFrequency();
-  countBuffersWithHeap();
   collectBuffersEarly();
 }
 
