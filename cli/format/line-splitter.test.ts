@@ -5,8 +5,8 @@ function split(bytes: Buffer, chunkBytes: number): Buffer[] {
   const splitter = new LineSplitter();
   const all = [];
   for (let from = 0; from < bytes.length; from += chunkBytes)
-    all.push(splitter.add(bytes.subarray(from, from + chunkBytes)));
-  return [...all, splitter.flush()].filter((lines) => lines !== undefined);
+    all.push(...splitter.add(bytes.subarray(from, from + chunkBytes)));
+  return [...all, ...splitter.flush()];
 }
 
 test('lines are reassembled wherever chunks end, even inside a character', () => {
@@ -22,9 +22,9 @@ test('an endless line is emitted in parts, with bounded memory and whole charact
   expect(Math.max(...lines.map((line) => Buffer.byteLength(line)))).toBeLessThan(2 * 1024 * 1024);
 });
 
-test('a prefix changes no byte of the lines, whatever their encoding', () => {
+test.each([4, 100])('a prefix changes no byte of any encoding, in chunks of %i', (length) => {
   const latin1 = Buffer.from('zwölf $&\n\nend', 'latin1');
-  const prefixed = split(latin1, 4).map((lines) => prefixLines('é$& │ ', lines));
+  const prefixed = split(latin1, length).map((lines) => prefixLines('é$& │ ', lines));
   const expected = ['zwölf $&\n', '\n', 'end\n'].flatMap((line) => [
     Buffer.from('é$& │ '),
     Buffer.from(line, 'latin1'),

@@ -13,21 +13,26 @@ export class LineSplitter {
   private parts: Uint8Array[] = [];
   private partBytes = 0;
 
-  /** Returns the lines that this chunk completes, if any. */
-  add(bytes: Uint8Array): Lines | undefined {
+  /** Returns the lines that this chunk completes. All but the first are a view of it. */
+  add(bytes: Uint8Array): Lines[] {
     const end = bytes.lastIndexOf(NEWLINE[0]!) + 1;
-    if (end > 0) return this.emit([bytes.subarray(0, end)], bytes.subarray(end));
+    if (end > 0) {
+      const firstEnd = bytes.indexOf(NEWLINE[0]!) + 1;
+      const first = this.emit([bytes.subarray(0, firstEnd)], bytes.subarray(end));
+      if (firstEnd === end) return [first];
+      return [first, Buffer.from(bytes.buffer, bytes.byteOffset + firstEnd, end - firstEnd)];
+    }
     if (this.partBytes + bytes.length >= LINE_BYTES_MAX) {
       const cut = countCompleteUtf8Bytes(bytes);
-      return this.emit([bytes.subarray(0, cut), NEWLINE], bytes.subarray(cut));
+      return [this.emit([bytes.subarray(0, cut), NEWLINE], bytes.subarray(cut))];
     }
     this.keep(bytes);
-    return undefined;
+    return [];
   }
 
   /** Returns the unterminated last line, if any. Call it at the end of the stream. */
-  flush(): Lines | undefined {
-    return this.partBytes === 0 ? undefined : this.add(NEWLINE);
+  flush(): Lines[] {
+    return this.partBytes === 0 ? [] : this.add(NEWLINE);
   }
 
   private emit(ending: readonly Uint8Array[], rest: Uint8Array): Lines {
@@ -44,11 +49,25 @@ export class LineSplitter {
   }
 }
 
+/** Creates no string or buffer for a line, which would make the heap grow under long output. */
 export function prefixLines(prefix: string, lines: Lines): Buffer {
-  // In Latin-1, each byte is one character, so that output in any encoding stays as it is.
-  const head = Buffer.from(prefix).toString('latin1');
-  const text = lines.toString('latin1', 0, lines.length - 1);
-  return Buffer.from(`${head}${text.split('\n').join(`\n${head}`)}\n`, 'latin1');
+  const head = Buffer.from(prefix);
+  // In Latin-1, each byte is one character, and a string is searched faster than a buffer.
+  const text = lines.toString('latin1');
+  const ends: number[] = [];
+  for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) ends.push(at + 1);
+  // The lines start at the end of the result, from where each moves forward behind its prefix.
+  const shift = ends.length * head.length;
+  const result = Buffer.allocUnsafe(shift + lines.length);
+  result.set(lines, shift);
+  let start = 0;
+  for (const [index, end] of ends.entries()) {
+    const to = start + index * head.length;
+    result.set(head, to);
+    result.copyWithin(to + head.length, shift + start, shift + end);
+    start = end;
+  }
+  return result;
 }
 
 /** Returns the lines as text, without their newlines. */

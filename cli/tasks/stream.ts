@@ -57,6 +57,8 @@ export interface TaskStreamOptions {
   readonly waitsForOutput?: boolean;
   /** Shared by the followers that feed one reader. Only one of them reads long output at a time. */
   readonly longReads?: { last: Promise<unknown> };
+  /** A view of the task that the caller has just read, which saves the first request. */
+  readonly known?: TaskView;
   /** Stops following. The returned promise then never settles. */
   readonly signal?: AbortSignal;
 }
@@ -190,14 +192,12 @@ class TaskStream {
   }
 
   async run(): Promise<TaskView> {
-    for (;;) {
+    for (let { known } = this.options; ; known = undefined) {
       this.isWakePending = false;
       const retryTimeoutMs = this.attemptId === undefined ? STATE_TIMEOUT_MS : FOLLOW_TIMEOUT_MS;
-      const task = await this.connection.call(
-        'task.get',
-        { taskId: this.taskId },
-        { retryTimeoutMs },
-      );
+      const task =
+        known ??
+        (await this.connection.call('task.get', { taskId: this.taskId }, { retryTimeoutMs }));
       await this.finishEarlierAttempts(task);
       this.trackAttempt(task.attempt, task.attempts);
       // The task has not started, so it has no old output to skip: all that it writes is new.
@@ -230,8 +230,11 @@ class TaskStream {
       const attempt = earlierAttempts?.at(number - attempts);
       if (attempt === undefined) continue;
       this.trackAttempt(attempt, number);
-      // Its host may be lost, which is why the task has started again.
-      for (const stream of this.options.streams) await this.readNewOutput(stream, false);
+      // Its host may be lost, which is why the task has started again. Then nobody knows whether
+      // it has written more, so only the bytes that its agent has counted are expected.
+      const { used } = attempt.ranks?.[this.rank] ?? attempt;
+      for (const stream of this.options.streams)
+        await this.readNewOutput(stream, (used?.[`${stream}Bytes`] ?? 0) > this.offsets[stream]);
     }
   }
 
@@ -289,8 +292,8 @@ class TaskStream {
       this.deliverLines(stream, splitter.add(fresh.subarray(at, at + LINES_BYTES)));
   }
 
-  private deliverLines(stream: Stream, lines: Lines | undefined): void {
-    if (lines !== undefined) this.handlers.lines!(stream, lines);
+  private deliverLines(stream: Stream, all: readonly Lines[]): void {
+    for (const lines of all) this.handlers.lines!(stream, lines);
   }
 
   /** Rejects while no output can be read. The stream then stays in `skipped` for the next try. */

@@ -12,6 +12,7 @@ import { type Context, waitForReader } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
+import { PrintingTurn, READ_BATCH_SIZE } from '../../tasks/arrays/printing-turn.ts';
 import { findTask, type TaskFilter } from '../../tasks/lookup.ts';
 import { listElements, type Selection, selectTasks } from '../../tasks/selector.ts';
 import {
@@ -71,13 +72,21 @@ Examples:
       context.report(
         `mesozoo: this is a retry; the other elements are in the logs of task ${sanitize(await abbreviateTaskIds(context.connection, earlier))}`,
       );
-    let exitCode: number | undefined;
+    const printed: Promise<boolean>[] = [];
     for await (const task of iterateSelectedTasks(context.connection, selection, options)) {
-      const isComplete = await printOutput(context, task, options, isArray);
-      exitCode = isComplete ? (exitCode ?? exitCodes.ok) : exitCodes.failed;
+      const previous = printed.at(-1) ?? Promise.resolve();
+      const turn = new PrintingTurn(previous, () => waitForReader(context));
+      // The output of a live task is printed as it comes, so only ended ones are read ahead.
+      const readsAhead = isArray && isFinal(task.state);
+      if (!readsAhead) await turn.begin();
+      const printing = printOutput(context, task, options, turn, isArray);
+      // An error is thrown where this or a later element is awaited.
+      printing.catch(() => undefined);
+      printed.push(printing);
+      if (!readsAhead || printed.length % READ_BATCH_SIZE === 0) await printing;
     }
-    if (exitCode === undefined) context.report(`No matching run of ${word} was found.`);
-    return exitCode ?? exitCodes.ok;
+    if (printed.length === 0) context.report(`No matching run of ${word} was found.`);
+    return (await Promise.all(printed)).every(Boolean) ? exitCodes.ok : exitCodes.failed;
   });
 }
 
@@ -109,6 +118,7 @@ async function printOutput(
   context: Context,
   task: TaskView,
   options: LogsOptions,
+  turn: PrintingTurn,
   isArray: boolean,
 ): Promise<boolean> {
   const { taskId } = task;
@@ -125,24 +135,28 @@ async function printOutput(
     untilEnd: options.follow === true,
     rank: options.rank,
     attempt: options.try,
+    // A task that has waited for its turn may have changed since it was listed.
+    ...(!turn.hasBegun && { known: task }),
+  };
+  const printChunk = (stream: Stream, bytes: Uint8Array) => {
+    if (needsHeading) context.report(`==> ${number} <==`);
+    needsHeading = false;
+    if (context.json) {
+      const data = decoders[stream].decode(bytes, { stream: true });
+      if (data !== '') context.printJson({ ...(isArray && { taskId }), stream, data }, 'line');
+    } else if (options.both === true && stream === 'stderr') context.stderr.write(bytes);
+    else context.print(bytes);
+  };
+  const printGap = (stream: Stream, droppedBytes: number) => {
+    hasGap = true;
+    if (context.json)
+      context.printJson({ ...(isArray && { taskId }), stream, droppedBytes }, 'line');
+    else context.report(formatDroppedOutput(number, stream, droppedBytes));
   };
   const handlers: TaskStreamHandlers = {
-    output: (stream, bytes) => {
-      if (needsHeading) context.report(`==> ${number} <==`);
-      needsHeading = false;
-      if (context.json) {
-        const data = decoders[stream].decode(bytes, { stream: true });
-        if (data !== '') context.printJson({ ...(isArray && { taskId }), stream, data }, 'line');
-      } else if (options.both === true && stream === 'stderr') context.stderr.write(bytes);
-      else context.print(bytes);
-    },
-    waitForReader: () => waitForReader(context),
-    dropped: (stream, droppedBytes) => {
-      hasGap = true;
-      if (context.json)
-        context.printJson({ ...(isArray && { taskId }), stream, droppedBytes }, 'line');
-      else context.report(formatDroppedOutput(number, stream, droppedBytes));
-    },
+    output: (stream, bytes) => turn.print(() => printChunk(stream, bytes), bytes.length),
+    waitForReader: turn.waitForReader,
+    dropped: (stream, droppedBytes) => turn.print(() => printGap(stream, droppedBytes)),
     missed: (error) => {
       missed = error;
     },
@@ -152,7 +166,7 @@ async function printOutput(
   await Promise.all([
     followTask(context.connection, taskId, streamOptions, handlers),
     files?.followOutputFiles(context.connection, task, streamOptions, handlers),
-  ]);
+  ]).finally(() => turn.begin());
   if (missed !== undefined)
     context.report(
       `mesozoo: cannot read the output of task ${number}: ${await abbreviateIds(context.connection, missed.message)}`,

@@ -18,12 +18,9 @@ import {
   type TaskStreamHandlers,
   watchTaskEvents,
 } from '../stream.ts';
+import { PrintingTurn, READ_BATCH_SIZE } from './printing-turn.ts';
 
-/** Reads are batched, so that client, NATS, master and agents wake once per batch. */
-const READ_BATCH_SIZE = 24;
 const BATCH_DELAY_MS = 100;
-/** An element with more output than this reads on only when it is its turn to be printed. */
-const READ_AHEAD_BYTES = 32 * 1024;
 const STREAMS: readonly Stream[] = ['stdout', 'stderr'];
 
 export type Printer = Required<Pick<TaskStreamHandlers, 'output' | 'waitForReader'>>;
@@ -107,27 +104,13 @@ export class ArrayOutput {
     }
   }
 
-  /** Begins to read at once, but prints only after `turn` has resolved. */
-  private async print(element: EndedElement, turn: Promise<void>): Promise<void> {
+  /** Begins to read at once, but prints only after `previous` has resolved. */
+  private async print(element: EndedElement, previous: Promise<void>): Promise<void> {
     const { taskId } = element;
     const { printer } = this;
-    const held: [Stream, Uint8Array][] = [];
-    let heldBytes = 0;
-    let isPrinting = false;
-    const output = (stream: Stream, bytes: Uint8Array) => {
-      if (isPrinting) return printer.output(stream, bytes);
-      held.push([stream, bytes]);
-      heldBytes += bytes.length;
-    };
-    const startPrinting = async () => {
-      await turn;
-      isPrinting = true;
-      for (const chunk of held.splice(0)) printer.output(...chunk);
-    };
-    const waitForReader = () => {
-      if (isPrinting) return printer.waitForReader();
-      return heldBytes > READ_AHEAD_BYTES ? startPrinting() : undefined;
-    };
+    const turn = new PrintingTurn(previous, () => printer.waitForReader());
+    const output = (stream: Stream, bytes: Uint8Array) =>
+      turn.print(() => printer.output(stream, bytes), bytes.length);
     const number = formatTaskNumber({ ...this.array, taskId });
     const reportGap = (message: string) => {
       this.hasGaps = true;
@@ -140,18 +123,18 @@ export class ArrayOutput {
       failure = error;
     };
     const streams = getWrittenStreams(element);
-    const handlers = { output, waitForReader, missed, dropped };
+    const handlers = { output, waitForReader: turn.waitForReader, missed, dropped };
     await (streams === undefined
       ? followTask(this.connection, taskId, { streams: STREAMS, untilEnd: false }, handlers)
       : readEndedOutput(this.connection, taskId, streams, handlers)
     ).catch(missed);
     // The agent may be restarting. `finish` tries again, unless that would repeat printed output.
-    if (failure !== undefined && !this.isLastChance && !isPrinting) {
+    if (failure !== undefined && !this.isLastChance && !turn.hasBegun) {
       this.seen.delete(taskId);
-      return turn;
+      return previous;
     }
     if (failure !== undefined) reportGap(formatMissedOutput(number, failure));
-    await startPrinting();
+    await turn.begin();
   }
 }
 
