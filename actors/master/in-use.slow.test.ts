@@ -69,6 +69,12 @@ const uses: Record<string, () => [string, string]> = {
     cluster.submit({ name: 'a', idempotencyKey: `${AUTOMATIC_KEY_PREFIX}run/a` }),
     cluster.submit({ name: 'b', idempotencyKey: `${AUTOMATIC_KEY_PREFIX}run/b`, held: true }),
   ],
+  'workflow, in which it has its own key'() {
+    const id = cluster.submit({ name: 'a', idempotencyKey: 'own' });
+    const key = `${AUTOMATIC_KEY_PREFIX}run`;
+    cluster.submit({ name: 'b', idempotencyKey: `${key}/b`, dependsOn: [id] });
+    return [id, cluster.submit({ name: 'c', idempotencyKey: `${key}/c`, held: true })];
+  },
   dependent() {
     const id = cluster.submit({ name: 'prepare' });
     passDays(1);

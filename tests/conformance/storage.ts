@@ -72,7 +72,7 @@ export function storageConformance(name: string, create: () => Promise<StorageUn
     });
 
     it('keeps the last of many replacements of each file, and answers them in order', async () => {
-      const { storage, settle } = await create();
+      const { storage, settle, reopen } = await create();
       const order: number[] = [];
       const indices = [...Array(150).keys()];
       for (const index of indices)

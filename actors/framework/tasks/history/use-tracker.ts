@@ -300,7 +300,8 @@ export class UseTracker {
     if (key === undefined) return undefined;
     const workflow = this.getWorkflow(deriveTaskId(key, task.owner));
     // A task with its own key in the job file shows only as a dependency of the others.
-    const numbers = this.references.get(task)?.numbers ?? [task.order];
+    const { own = [task.order], dependencies } = this.references.get(task) ?? {};
+    const numbers = [...own, ...(dependencies?.numbers ?? [])];
     const added = numbers.map((number) => [number, number] as const);
     workflow.numbers = uniteRanges([...workflow.numbers, ...added], STORED_RANGES_MAX);
     workflow.storedTasks += 1;
