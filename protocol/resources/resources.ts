@@ -150,6 +150,12 @@ export function isNothing(a: Resources): boolean {
   return contains(NOTHING, a);
 }
 
+export function listPorts(ports: readonly PortRange[]): number[] {
+  return ports.flatMap(([first, last]) =>
+    Array.from({ length: last - first + 1 }, (_, at) => first + at),
+  );
+}
+
 export function countPorts(ports: readonly PortRange[]): number {
   let count = 0;
   for (const [first, last] of ports) count += last - first + 1;

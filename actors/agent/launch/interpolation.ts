@@ -5,6 +5,7 @@
 
 import { findScript } from '#protocol/core/shell-script.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import { listPorts } from '#protocol/resources/resources.ts';
 import { formatHostPort } from '#protocol/services/catalog.ts';
 import { renderScript } from '#protocol/services/interpolation/shell.ts';
 import {
@@ -172,9 +173,7 @@ class Interpolator {
 
   private getPort(name: string, isInside: boolean): number | undefined {
     const { resources, container } = this.info;
-    const ports = fromMesos(resources).ports.flatMap(([first, last]) =>
-      Array.from({ length: last - first + 1 }, (_, at) => first + at),
-    );
+    const ports = listPorts(fromMesos(resources).ports);
     const port = ports[findPortIndex(this.references.portNames, name)];
     const mapping = container?.docker?.port_mappings?.find(({ host_port }) => host_port === port);
     return isInside && mapping ? mapping.container_port : port;

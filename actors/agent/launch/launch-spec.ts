@@ -12,6 +12,7 @@ import {
 } from '#protocol/agents/batches.ts';
 import { getTaskId } from '#protocol/core/ids.ts';
 import { fromMesos } from '#protocol/resources/mesos-resources.ts';
+import { listPorts } from '#protocol/resources/resources.ts';
 import { getImage } from '#protocol/tasks/spec/container-info.ts';
 import { pickProcessSettings } from '#protocol/tasks/spec/process-settings.ts';
 import { NOT_INHERITABLE, type TaskInfo, taskInfo } from '#protocol/tasks/spec/task-info.ts';
@@ -170,11 +171,7 @@ function buildEnvironment(
 ): Variables {
   const { task_id, command, resources, container } = info;
   const variables = command?.environment?.variables ?? [];
-  const ports = fromMesos(resources)
-    .ports.flatMap(([first, last]) =>
-      Array.from({ length: last - first + 1 }, (_, index) => first + index),
-    )
-    .slice(0, PORTS_NAMED_MAX);
+  const ports = listPorts(fromMesos(resources).ports).slice(0, PORTS_NAMED_MAX);
   const environment: Record<string, string> = {
     ...(payload && filterInheritable(payload)),
     ...(mesosVariables && filterInheritable(mesosVariables)),

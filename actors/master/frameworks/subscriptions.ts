@@ -4,6 +4,7 @@
  * connection that its instance has abandoned: the instance would be failed over by itself.
  */
 
+import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { EventStream } from '../model/event-stream.ts';
 import type { Framework } from '../model/framework.ts';
 
@@ -16,12 +17,12 @@ export interface Subscription {
 const REMEMBERED_MAX = 1000;
 
 export class Subscriptions {
-  private readonly byInbox = new Map<string, Subscription>();
+  private readonly byInbox = new BoundedMap<string, Subscription>(REMEMBERED_MAX);
   /**
    * The highest attempt number of each instance, which is identified by the inbox without its last
    * token.
    */
-  private readonly attempts = new Map<string, number>();
+  private readonly attempts = new BoundedMap<string, number>(REMEMBERED_MAX);
 
   find(inbox: string): Subscription | undefined {
     return this.byInbox.get(inbox);
@@ -38,8 +39,6 @@ export class Subscriptions {
     const { instance, attempt } = parse(inbox);
     this.attempts.delete(instance);
     this.attempts.set(instance, attempt);
-    forgetOldest(this.byInbox);
-    forgetOldest(this.attempts);
   }
 }
 
@@ -49,11 +48,4 @@ function parse(inbox: string): { readonly instance: string; readonly attempt: nu
   return instance === undefined
     ? { instance: inbox, attempt: 0 }
     : { instance, attempt: Number(attempt) };
-}
-
-function forgetOldest(map: Map<string, unknown>): void {
-  for (const oldest of map.keys()) {
-    if (map.size <= REMEMBERED_MAX) break;
-    map.delete(oldest);
-  }
 }

@@ -1,7 +1,7 @@
 /** The container fields of a task request, and their conversion to Mesos' `ContainerInfo`. */
 import { z } from 'zod';
 import type { Constraint } from '../../resources/constraints.ts';
-import type { Resources } from '../../resources/resources.ts';
+import { listPorts, type Resources } from '../../resources/resources.ts';
 import {
   CONTAINER_ITEMS_MAX,
   type ContainerInfo,
@@ -97,9 +97,7 @@ export function toContainerInfo(
   const builtIn = (['HOST', 'BRIDGE', 'NONE'] as const).find(
     (one) => one.toLowerCase() === network,
   );
-  const allocated = ports.flatMap(([first, last]) =>
-    Array.from({ length: last - first + 1 }, (_, index) => first + index),
-  );
+  const allocated = listPorts(ports);
   return {
     type: 'DOCKER',
     volumes,

@@ -2,6 +2,7 @@
 
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
+import { listPorts } from '#protocol/resources/resources.ts';
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { listForwardedIndexes, SERVICE_PORTS_MAX } from '#protocol/services/ports.ts';
 import { joinsNetworks } from '#protocol/services/spec/networks.ts';
@@ -136,9 +137,7 @@ export class InstanceController {
     if (attempt === undefined) return;
     const { agentId, resources } = attempt;
     const address = this.deps.serviceHost.getAgent(agentId)?.address;
-    const ports = resources.ports
-      .flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, at) => first + at))
-      .slice(0, SERVICE_PORTS_MAX);
+    const ports = listPorts(resources.ports).slice(0, SERVICE_PORTS_MAX);
     const known = instance.location;
     // `address` is undefined until the agent has registered with this leader, and after it has
     // left. We then keep a stored location only if it still has this agent and these ports.
