@@ -8,7 +8,7 @@
  * that have changed.
  */
 import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
-import type { Clock, Logger } from '../ports/actor.ts';
+import type { Ports } from '../ports/actor.ts';
 import { internString } from '../shared/interning.ts';
 import type { CoordClient } from './contract.ts';
 
@@ -17,10 +17,8 @@ const CONCURRENT_READS_MAX = 16;
 const DATA_PER_READ = 500;
 const RETRY_MS = 200;
 
-export interface TreeReaderDeps {
+export interface TreeReaderDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly client: CoordClient;
-  readonly clock: Clock;
-  readonly log: Logger;
   /** Filled by an earlier reader of the same session. */
   readonly cache?: TreeCache;
   /** A standby has none: it meets the same records again when it leads. */

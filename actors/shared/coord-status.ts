@@ -8,14 +8,11 @@ import { record, text } from '#protocol/core/checks.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
-import type { Clock, Delivery, Logger, Subscription, Timer, Transport } from '../ports/actor.ts';
+import type { Delivery, Ports, Subscription, Timer } from '../ports/actor.ts';
 
 const isProblemText = record({ message: text(1_000), remedy: text(1_000) });
 
-export interface CoordStatusDeps {
-  readonly transport: Transport;
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface CoordStatusDeps extends Pick<Ports, 'clock' | 'log' | 'transport'> {
   readonly subjects: Subjects;
   readonly gatherMs: number;
   /** Ends a query once all members have replied. It may then miss a coord that has yet to join. */

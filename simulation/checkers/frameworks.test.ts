@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from 'vitest';
 import { encodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
-import { encodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
+import { encodeOperation } from '#actors/coord/znodes/testing/codecs.ts';
 import type { LaunchNode } from '#actors/master/model/launch.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import { NOTHING, type Resources, type StandardResources } from '#protocol/resources/resources.ts';

@@ -1,7 +1,6 @@
 /** Yields the operations of a slot that changed the znode tree, with multis flattened. */
 
-import { decodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
-import { decodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
+import { decodeEntry, decodeOperation } from '#actors/coord/znodes/testing/codecs.ts';
 import type { ZnodeOperation } from '#protocol/znodes/operations.ts';
 import type { AppliedSlot } from './log-oracle.ts';
 

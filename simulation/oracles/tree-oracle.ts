@@ -4,10 +4,10 @@
  * every version of every znode, with which the checkers judge what the clients got.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { decodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
-import { decodeLargeWrite, decodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
+import { decodeLargeWrite } from '#actors/coord/znodes/codec/operation-codec.ts';
 import type { Applied } from '#actors/coord/znodes/model/contract.ts';
 import { runAtOnce } from '#actors/coord/znodes/model/steps.ts';
+import { decodeEntry, decodeOperation } from '#actors/coord/znodes/testing/codecs.ts';
 import { formatResult } from '#actors/coord/znodes/testing/naive-model.ts';
 import { type ModelNode, NaiveTree } from '#actors/coord/znodes/testing/naive-tree.ts';
 import type {

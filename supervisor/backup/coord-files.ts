@@ -7,7 +7,7 @@ import { SNAPSHOT_CHUNK_BYTES, SnapshotWriter } from '#actors/coord/log/snapshot
 import { countVotes, isMajority } from '#actors/coord/paxos/model/quorum.ts';
 import type { StateImage } from '#actors/coord/znodes/image.ts';
 import type { ZnodeState } from '#actors/coord/znodes/model/contract.ts';
-import { fromImage, toImage, znodeStates } from '#actors/coord/znodes/state-machine.ts';
+import { fromImage, toImage } from '#actors/coord/znodes/state-machine.ts';
 import type { SaveCallback, Storage } from '#actors/ports/actor.ts';
 import { InvariantError, MesozooError } from '#protocol/core/errors.ts';
 import { type DiskId, type MemberId, NO_BALLOT, type Slot } from '#protocol/core/ids.ts';
@@ -124,7 +124,6 @@ function openCoord(data: DataDirectory, member: number): OpenedData {
       log: createLogger({ level: 'silent', fields: {} }),
       member: member as MemberId,
       clusterId: data.readCluster()?.clusterId,
-      znodes: znodeStates,
     });
   } finally {
     for (const descriptor of descriptors.values()) closeSync(descriptor);

@@ -23,8 +23,8 @@ import {
   slot,
 } from '#actors/coord/testing/open-log.ts';
 import { encodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
-import { encodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
 import { toImage, znodeStates } from '#actors/coord/znodes/state-machine.ts';
+import { encodeOperation } from '#actors/coord/znodes/testing/codecs.ts';
 import {
   create,
   Driver,

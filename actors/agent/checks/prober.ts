@@ -3,7 +3,7 @@
 import { type CheckStatus, hasPassed } from '#protocol/tasks/check-results.ts';
 import { type MesosProbe, toMesosProbe } from '#protocol/tasks/spec/check-kinds.ts';
 import type { HealthCheckInfo } from '#protocol/tasks/spec/health.ts';
-import type { Clock, Logger, Timer } from '../../ports/actor.ts';
+import type { Ports, Timer } from '../../ports/actor.ts';
 import type { ProbeResult, ProbeTarget } from '../../ports/exec.ts';
 import type { LaunchFailure, Processes } from '../../ports/processes.ts';
 import type { Attempt } from '../model/attempt.ts';
@@ -33,9 +33,7 @@ export interface CheckResult {
   readonly timedOut?: boolean;
 }
 
-export interface ProberDeps {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface ProberDeps extends Pick<Ports, 'clock' | 'log'> {
   /** The address at which other hosts reach the agent's tasks. */
   readonly ip?: string | undefined;
   readonly processes: Pick<Processes, 'probe'>;

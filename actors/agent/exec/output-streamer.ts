@@ -10,7 +10,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
 import type { OutputChunk } from '#protocol/tasks/task-views.ts';
-import type { Clock, Timer, Transport } from '../../ports/actor.ts';
+import type { Ports, Timer } from '../../ports/actor.ts';
 import type { Processes } from '../../ports/processes.ts';
 
 /** Chunks per stream and poll. Faster output is published later. */
@@ -22,10 +22,8 @@ const INTERACTIVE_POLL_MS = 15;
 const streams = ['stdout', 'stderr'] as const;
 type Stream = (typeof streams)[number];
 
-export interface OutputStreamerDeps {
+export interface OutputStreamerDeps extends Pick<Ports, 'clock' | 'transport'> {
   readonly processes: Processes;
-  readonly transport: Transport;
-  readonly clock: Clock;
   readonly cluster: string;
   readonly followIntervalMs: number;
   /**

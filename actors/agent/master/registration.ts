@@ -22,7 +22,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { formatVersions } from '#protocol/core/formats.ts';
 import type { AgentId, Epoch, MasterId } from '#protocol/core/ids.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
-import type { Clock, Logger, Random, Storage, Timer } from '../../ports/actor.ts';
+import type { Ports, Storage, Timer } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
 import { type AgentIdentity, saveIdentity } from '../checkpoint/identity.ts';
 
@@ -47,10 +47,7 @@ const NEWCOMER_BACKOFF_MAX_MS = 1_000;
 const REJECTED_MESSAGE =
   'registration rejected: an operator has marked this agent as gone (start it with an empty data directory) or down for maintenance';
 
-export interface RegistrationDeps {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
+export interface RegistrationDeps extends Pick<Ports, 'clock' | 'log' | 'random'> {
   readonly inspection?: Inspection | undefined;
   readonly storage: Storage;
   readonly identity: AgentIdentity;

@@ -16,7 +16,7 @@ import {
   type Resources,
   subtractResources,
 } from '#protocol/resources/resources.ts';
-import type { Clock, Logger, Timer } from '../../ports/actor.ts';
+import type { Ports, Timer } from '../../ports/actor.ts';
 import type { HostUsage } from '../../ports/host-usage.ts';
 import type { AttemptManager } from '../attempts/attempt-manager.ts';
 import type { Registration } from '../master/registration.ts';
@@ -30,9 +30,7 @@ import { HostMonitor } from './host-monitor.ts';
 /** The probe interval while some port is used externally. */
 const PROBE_INTERVAL_MS = 5_000;
 
-export interface DeviceAllocatorDeps {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface DeviceAllocatorDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly hostUsage?: HostUsage | undefined;
   /** Updated in place by `adoptHostChanges`. */
   readonly options: AgentOptions;

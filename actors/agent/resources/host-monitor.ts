@@ -4,7 +4,7 @@
  */
 import type { AgentFault } from '#protocol/cluster/cluster-api.ts';
 import { limits } from '#protocol/core/limits.ts';
-import type { Clock, Logger, Timer } from '../../ports/actor.ts';
+import type { Ports, Timer } from '../../ports/actor.ts';
 import type { GpuSample, HostReading, HostUsage } from '../../ports/host-usage.ts';
 import type { Attempt } from '../model/attempt.ts';
 import type { Gpu } from '../model/gpus.ts';
@@ -13,9 +13,7 @@ import type { Status } from '../model/status.ts';
 
 const UNREAD = 'its first health check is still running';
 
-export interface HostMonitorDeps {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface HostMonitorDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly hostUsage?: HostUsage | undefined;
   readonly options: Pick<AgentOptions, 'gpus'>;
   readonly intervalMs: number;

@@ -11,7 +11,7 @@
 import type { z } from 'zod';
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import type { Metrics } from '#protocol/cluster/cluster-api.ts';
-import type { Problem, ProblemSources } from '#protocol/cluster/problems.ts';
+import type { Problem } from '#protocol/cluster/problems.ts';
 import type { TimeLimits } from '#protocol/cluster/role-api.ts';
 import type { Feature } from '#protocol/core/cluster-version.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
@@ -168,7 +168,6 @@ export interface BundledDeps {
   readonly secrets: SecretStorage;
   readonly directories: DirectorySearch;
   readonly serviceHost: ServiceHost;
-  readonly problems: ProblemSources;
   /** Throws NO_VOLUME, or BAD_REQUEST if the volumes are not all on one agent. */
   readonly checkVolumes: (named: NamedVolumes, owner: string) => void;
   readonly getTimeLimits: (role: string) => TimeLimits;

@@ -10,10 +10,11 @@
 import { MesozooError } from '#protocol/core/errors.ts';
 import { type Ballot, type MemberId, NO_BALLOT, NO_SLOT, type Slot } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
-import type { Logger, Random, Storage } from '../../ports/actor.ts';
+import type { Ports, Storage } from '../../ports/actor.ts';
 import type { Recovered } from '../paxos/model/contract.ts';
-import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
+import type { ZnodeState } from '../znodes/model/contract.ts';
 import { runAtOnce } from '../znodes/model/steps.ts';
+import { znodeStates } from '../znodes/state-machine.ts';
 import {
   BOOTSTRAP_FILE,
   type Bootstrap,
@@ -35,15 +36,12 @@ import { restoreInSteps } from './restore.ts';
 import { segmentNumber } from './segments.ts';
 import { listSnapshots, removePartialSnapshot, snapshotName } from './snapshots.ts';
 
-export interface OpenOptions {
+export interface OpenOptions extends Pick<Ports, 'log' | 'random'> {
   readonly storage: Storage;
-  readonly random: Random;
-  readonly log: Logger;
   readonly member: MemberId;
   readonly bootstrap?: Bootstrap;
   /** Data of any other cluster are refused. */
   readonly clusterId?: string | undefined;
-  readonly znodes: ZnodeStateFactory;
 }
 
 export interface OpenedData {
@@ -197,12 +195,12 @@ interface RestoredSnapshot {
 }
 
 function restoreNewest(options: OpenOptions, configuration: Configuration): RestoredSnapshot {
-  const { storage, log, znodes } = options;
+  const { storage, log } = options;
   const damaged: Slot[] = [];
   for (const { slot, bytes } of listSnapshots(storage).reverse()) {
     const name = snapshotName(slot);
     try {
-      const { head, state } = runAtOnce(restoreInSteps(options, name, slot));
+      const { head, state } = runAtOnce(restoreInSteps(storage, name, slot));
       return { state, slot, promised: head.promised, bytes, damaged };
     } catch (error) {
       if (!(error instanceof MesozooError && error.code === 'LOG_DAMAGED')) throw error;
@@ -210,7 +208,7 @@ function restoreNewest(options: OpenOptions, configuration: Configuration): Rest
       damaged.push(slot);
     }
   }
-  const state = znodes.empty(configuration);
+  const state = znodeStates.empty(configuration);
   return { state, slot: NO_SLOT, promised: NO_BALLOT, bytes: 0, damaged };
 }
 

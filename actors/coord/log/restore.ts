@@ -4,13 +4,9 @@
  */
 import type { Slot } from '#protocol/core/ids.ts';
 import type { Storage } from '../../ports/actor.ts';
-import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
+import type { ZnodeState } from '../znodes/model/contract.ts';
+import { znodeStates } from '../znodes/state-machine.ts';
 import { type SnapshotHead, snapshotChunks, snapshotDamaged } from './snapshots.ts';
-
-export interface RestoreDeps {
-  readonly storage: Storage;
-  readonly znodes: ZnodeStateFactory;
-}
 
 export interface RestoredState {
   readonly head: SnapshotHead;
@@ -22,11 +18,11 @@ export interface RestoredState {
  * and valid snapshot at `slot`.
  */
 export function* restoreInSteps(
-  { storage, znodes }: RestoreDeps,
+  storage: Storage,
   name: string,
   slot: Slot,
 ): Generator<void, RestoredState> {
-  const restorer = znodes.beginRestore();
+  const restorer = znodeStates.beginRestore();
   const chunks = snapshotChunks(storage, name, slot);
   let next = chunks.next();
   for (; next.done !== true; next = chunks.next()) {

@@ -12,7 +12,7 @@
 import { type ErrorCode, errorCatalogue, MesozooError } from '#protocol/core/errors.ts';
 import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Configuration, Identity, QuorumMember } from '#protocol/znodes/operations.ts';
-import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Ports } from '../../ports/actor.ts';
 import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { Paxos } from '../paxos/model/contract.ts';
 import type {
@@ -26,15 +26,13 @@ import { type MembershipChange, withAddresses } from './change.ts';
 import { PresenceTable } from './presence.ts';
 import { LAG_SLOTS_MAX, validateReconfig } from './validation.ts';
 
-export interface MembershipManagerDeps {
+export interface MembershipManagerDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly member: MemberId;
   readonly disk: DiskId;
   /** In the form of `QuorumMember.address`; empty if the ZooKeeper port is disabled. */
   readonly address: string;
   /** Makes request ids unique across restarts. */
   readonly runId: string;
-  readonly clock: Clock;
-  readonly log: Logger;
   readonly paxos: Paxos;
   readonly tree: () => ZnodeState;
   readonly send: (to: MemberId | 'all', message: PeerMessage) => void;

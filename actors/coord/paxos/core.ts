@@ -55,10 +55,6 @@ import { armElection, observeBallot, stepDown } from './roles/role.ts';
 /** Slots kept below a snapshot, so that a member that lags slightly needs no snapshot transfer. */
 const KEPT_SLOTS_MAX = 4096;
 
-export function createPaxos(options: PaxosOptions): Paxos {
-  return new PaxosCore(options);
-}
-
 export class PaxosCore implements Paxos {
   readonly context: Context;
   private decidedRecordMs: number;

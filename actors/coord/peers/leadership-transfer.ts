@@ -5,7 +5,7 @@
  * This only triggers an election earlier; safety rests on Paxos alone.
  */
 import type { Ballot, MemberId } from '#protocol/core/ids.ts';
-import type { Clock, Logger, Random } from '../../ports/actor.ts';
+import type { Ports } from '../../ports/actor.ts';
 import type { Paxos, PaxosStatus } from '../paxos/model/contract.ts';
 import { reachedByMajority } from '../paxos/model/quorum.ts';
 import { LatencyTracker } from './latency-tracker.ts';
@@ -14,12 +14,9 @@ import type { PeerTransport } from './peer-transport.ts';
 
 export type LeadershipTransferMessage = LatencyProbe | LatencyReply | LeaderSlow;
 
-export interface LeadershipTransferDeps {
+export interface LeadershipTransferDeps extends Pick<Ports, 'clock' | 'log' | 'random'> {
   readonly member: MemberId;
   readonly paxos: Paxos;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
   readonly peers: Pick<PeerTransport, 'send'>;
 }
 

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { type Ballot, NO_BALLOT, type SessionIncarnation, type Slot } from '#protocol/core/ids.ts';
 import { Cluster } from '../testing/cluster.ts';
 import { encodeEntry } from '../znodes/codec/entry-codec.ts';
-import { encodeOperation } from '../znodes/codec/operation-codec.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
 import { fromImage, toImage, znodeStates } from '../znodes/state-machine.ts';
+import { encodeOperation } from '../znodes/testing/codecs.ts';
 import { Driver } from '../znodes/testing/driver.ts';
 
 const readTree = (cluster: Cluster) => cluster.leader()!.process.actor!.tree();

@@ -13,8 +13,9 @@ import {
   isPeerMessage,
   type PeerMessage,
 } from '../peers/peer-messages.ts';
-import { decodeEntry, encodeFramedEntry } from '../znodes/codec/entry-codec.ts';
+import { encodeFramedEntry } from '../znodes/codec/entry-codec.ts';
 import { encodeFrames } from '../znodes/codec/operation-frames.ts';
+import { decodeEntry } from '../znodes/testing/codecs.ts';
 import { Outbox } from './forwarding.ts';
 import { Inbox } from './inbox.ts';
 

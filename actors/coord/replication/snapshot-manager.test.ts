@@ -105,7 +105,6 @@ describe('a snapshot of another member', () => {
         status: () => ({ decidedUpTo, promised: ballot(257) }),
         compactUpTo: () => undefined,
       } as unknown as Paxos,
-      znodes: znodeStates,
       limits: defaultLimits,
       timing: defaultTiming,
       snapshotSlot: slot(0),

@@ -11,7 +11,7 @@ import { restoreInSteps } from '../log/restore.ts';
 import { pruneSnapshots, SnapshotWriter } from '../log/snapshots.ts';
 import type { Paxos } from '../paxos/model/contract.ts';
 import type { SnapshotPiece, SnapshotRead } from '../peers/peer-messages.ts';
-import type { ZnodeState, ZnodeStateFactory } from '../znodes/model/contract.ts';
+import type { ZnodeState } from '../znodes/model/contract.ts';
 import { readPieces, SnapshotFetch } from './snapshot-transfer.ts';
 
 export interface SnapshotManagerDeps {
@@ -21,7 +21,6 @@ export interface SnapshotManagerDeps {
   readonly member: MemberId;
   readonly log: CoordLog;
   readonly paxos: Paxos;
-  readonly znodes: ZnodeStateFactory;
   readonly limits: CoordLimits;
   readonly timing: CoordTiming;
   /** Slot of the snapshot that was restored at startup; 0 for none. */
@@ -212,7 +211,7 @@ export class SnapshotManager {
       above,
       send,
       timeoutMs: timing.transferTimeoutMs,
-      restore: (name, slot) => restoreInSteps(this.deps, name, slot),
+      restore: (name, slot) => restoreInSteps(storage, name, slot),
       done: (installFetched) => {
         this.fetch = undefined;
         // The transfer has failed if there is no result: the peer fell silent, had no newer

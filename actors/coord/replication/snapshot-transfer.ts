@@ -10,7 +10,7 @@
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, Slot } from '#protocol/core/ids.ts';
 import { NO_SLOT } from '#protocol/core/ids.ts';
-import type { Clock, Logger, Storage, Timer } from '../../ports/actor.ts';
+import type { Ports, Storage, Timer } from '../../ports/actor.ts';
 import { stopOnFailure } from '../log/log.ts';
 import type { RestoredState } from '../log/restore.ts';
 import { FETCHED_FILE, listSnapshots, snapshotName } from '../log/snapshots.ts';
@@ -48,10 +48,8 @@ export function* readPieces(
   }
 }
 
-export interface SnapshotFetchOptions {
+export interface SnapshotFetchOptions extends Pick<Ports, 'clock' | 'log'> {
   readonly storage: Storage;
-  readonly clock: Clock;
-  readonly log: Logger;
   readonly member: MemberId;
   readonly from: MemberId;
   /** Only a snapshot above this slot is useful. */

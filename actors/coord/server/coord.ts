@@ -26,7 +26,6 @@ import { PeerTransport } from '../peers/peer-transport.ts';
 import type { OperationDone } from '../replication/forwarding.ts';
 import { InputCoalescer } from '../timing/input-coalescing.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
-import { znodeStates } from '../znodes/state-machine.ts';
 import { Applier } from './applier.ts';
 import type { Components } from './components.ts';
 import { Housekeeper } from './housekeeper.ts';
@@ -105,7 +104,6 @@ export class CoordActor implements Actor {
       random,
       log,
       member,
-      znodes: znodeStates,
       clusterId,
       ...(bootstrap !== undefined && { bootstrap }),
     });

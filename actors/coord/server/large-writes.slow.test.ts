@@ -6,8 +6,8 @@ import { multi } from '#tests/zookeeper/wire/multi.ts';
 import { create, exists, setData } from '#tests/zookeeper/wire/requests.ts';
 import { Cluster, subjects } from '../testing/cluster.ts';
 import { ZooKeeperClient } from '../testing/zookeeper-client.ts';
-import { encodeOperation } from '../znodes/codec/operation-codec.ts';
 import { znodeStates } from '../znodes/state-machine.ts';
+import { encodeOperation } from '../znodes/testing/codecs.ts';
 import * as driven from '../znodes/testing/driver.ts';
 
 const data = 'x'.repeat(limits.znodeDataBytes + 1);

@@ -19,7 +19,7 @@ import type { CoordTiming } from '../config/timing.ts';
 import { CoordLog } from '../log/log.ts';
 import type { OpenedData } from '../log/open.ts';
 import { MembershipManager } from '../membership/membership.ts';
-import { createPaxos } from '../paxos/core.ts';
+import { PaxosCore } from '../paxos/core.ts';
 import { runCoordinatorChart } from '../paxos/lifecycle.ts';
 import { DigestChecker } from '../peers/digest-check.ts';
 import { LeaderProbe } from '../peers/leader-probe.ts';
@@ -40,7 +40,6 @@ import { type PeriodicWork, Ticker } from '../timing/ticker.ts';
 import { WorkScheduler } from '../timing/work-scheduler.ts';
 import { DIGEST_FORMAT } from '../znodes/digest.ts';
 import type { ZnodeState } from '../znodes/model/contract.ts';
-import { znodeStates } from '../znodes/state-machine.ts';
 import type { Components } from './components.ts';
 import { collectCoordMetrics, createProbes } from './monitoring.ts';
 import type { CoordOptions, CoordPorts } from './options.ts';
@@ -72,7 +71,7 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
   const { member, zookeeper } = options;
   const messageBytesMax = computeMessageBytesMax(ports.transport.maxPayloadBytes);
   const chart = runCoordinatorChart(member, clock, ports.inspection);
-  const paxos = createPaxos({
+  const paxos = new PaxosCore({
     member,
     recovered: data.recovered,
     timing,
@@ -112,7 +111,6 @@ export function wireComponents(data: OpenedData, deps: WiringDeps): Components {
     member,
     log,
     paxos,
-    znodes: znodeStates,
     limits: coordLimits,
     timing,
     snapshotSlot: data.recovered.snapshotSlot,

@@ -6,7 +6,6 @@ import { silentLog } from '../../testing/silent-log.ts';
 import { CoordLog } from '../log/log.ts';
 import { type OpenedData, openData } from '../log/open.ts';
 import type { LogRecord } from '../paxos/model/contract.ts';
-import { znodeStates } from '../znodes/state-machine.ts';
 
 export const slot = (number: number) => number as Slot;
 export const ballot = (number: number) => number as Ballot;
@@ -44,7 +43,6 @@ export function openLog(
     random: countingRandom,
     log: silentLog,
     member: member(options.id ?? 1),
-    znodes: znodeStates,
     ...((options.bootstrap ?? true) && {
       bootstrap: { ...bootstrap, clusterId: options.clusterId ?? bootstrap.clusterId },
     }),

@@ -6,10 +6,10 @@ import type { MemberId, SessionIncarnation, Slot } from '#protocol/core/ids.ts';
 import type { Operation, ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { scaleRuns } from '#tests/long-form.ts';
 import { encodeEntry } from './codec/entry-codec.ts';
-import { encodeOperation } from './codec/operation-codec.ts';
 import type { Applied, SnapshotReader, ZnodeState } from './model/contract.ts';
 import { runAtOnce } from './model/steps.ts';
 import { znodeStates } from './state-machine.ts';
+import { encodeOperation } from './testing/codecs.ts';
 import {
   check,
   create,

@@ -17,10 +17,6 @@ export class PendingCalls {
     this.requests = requests;
   }
 
-  get size(): number {
-    return this.open.size;
-  }
-
   /**
    * Calls `settle` once with the result, then `settled` with the raw outcome. If the message is too
    * large, throws the transport's error and calls neither.

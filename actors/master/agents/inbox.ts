@@ -10,7 +10,7 @@ import {
 import type { Handlers } from '#protocol/core/checks.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { Epoch } from '#protocol/core/ids.ts';
-import type { Clock, Delivery, Logger } from '../../ports/actor.ts';
+import type { Delivery, Ports } from '../../ports/actor.ts';
 import type { AuditLog } from '../auth/audit-log.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
@@ -35,9 +35,7 @@ import type { LivenessMonitor } from './liveness.ts';
 import type { RegistrationHandler } from './registration.ts';
 import { validateJoinedAgentMessage } from './validation.ts';
 
-export interface AgentInboxDeps {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface AgentInboxDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly epoch: Epoch;
   readonly leader: LeaderStatus;
   readonly agents: AgentRegistry;

@@ -15,9 +15,8 @@ import { contains, NOTHING } from '#protocol/resources/resources.ts';
 import type { TaskReason } from '#protocol/tasks/task-states.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
 import { LocalHealth } from '../../core/local-health.ts';
-import type { Clock, Logger } from '../../ports/actor.ts';
 import type { UserStore } from '../auth/user-store.ts';
-import { IDLE_TICKS, type MasterTiming } from '../config/options.ts';
+import { IDLE_TICKS } from '../config/options.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
 import type { LaunchLifecycle } from '../launches/lifecycle.ts';
 import type { SuspectHostTracker } from '../launches/suspect-hosts.ts';
@@ -25,30 +24,23 @@ import type { Agent } from '../model/agent.ts';
 import { isConnected, isOverdue, isUnhealthy } from '../model/agent.ts';
 import type { Launch, TransitionDetails } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
-import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
-import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { ClusterVersionStore } from '../state/cluster-version.ts';
 import type { EventBus } from '../state/event-bus.ts';
 import type { FrameworkStore } from '../state/framework-store.ts';
 import type { LeaderStatus } from '../state/leader-status.ts';
 import type { MaintenanceStore } from '../state/maintenance.ts';
 import type { HostFailureTracker } from './host-failures.ts';
-import { RemovalLimiter } from './removal.ts';
-import { listExpired } from './unreachable-wait.ts';
+import { RemovalLimiter, type RemovalLimiterDeps } from './removal.ts';
+import { listExpired, type UnreachableWaitDeps } from './unreachable-wait.ts';
 
 /** An idle agent gets at least this many pings within the timeout. */
 const IDLE_PINGS_PER_TIMEOUT = 3;
 
-export interface LivenessMonitorDeps {
+export interface LivenessMonitorDeps extends RemovalLimiterDeps, UnreachableWaitDeps {
   readonly slicer: CommitSlicer;
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly timing: MasterTiming;
-  readonly agents: AgentRegistry;
   readonly hostFailures: HostFailureTracker;
   readonly suspects: SuspectHostTracker;
-  readonly ledger: Ledger;
   readonly offers: OfferManager;
   readonly eventBus: EventBus;
   readonly launchLifecycle: LaunchLifecycle;

@@ -22,7 +22,7 @@ import { NOTHING, subtractResources } from '#protocol/resources/resources.ts';
 import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { SkippedRecords } from '../../client/system/skipped-records.ts';
-import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Ports } from '../../ports/actor.ts';
 import type { UserStore } from '../auth/user-store.ts';
 import type { MasterTiming } from '../config/options.ts';
 import type { LaunchDispatcher } from '../launches/dispatcher.ts';
@@ -43,9 +43,7 @@ import type { EventBus } from '../state/event-bus.ts';
 import type { HostList } from '../state/host-list.ts';
 import type { HostFailureTracker } from './host-failures.ts';
 
-export interface RegistrationHandlerDeps {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface RegistrationHandlerDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly timing: MasterTiming;
   readonly agents: AgentRegistry;
   readonly hostFailures: HostFailureTracker;

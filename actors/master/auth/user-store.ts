@@ -25,7 +25,7 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import { RecordStore, ROOT } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
-import type { Clock, Random, TrustedClock } from '../../ports/actor.ts';
+import type { Ports, TrustedClock } from '../../ports/actor.ts';
 import { type Caller, hasGrant, toAction } from '../../shared/auth/caller.ts';
 import { RemovedNames } from '../../shared/auth/removed-names.ts';
 import { type Holder, toHolder } from '../../shared/auth/shared-limit.ts';
@@ -34,10 +34,8 @@ import { passwordSha256 } from '../../shared/auth/user-password.ts';
 import type { TombstoneTable } from '../model/tombstones.ts';
 import { GrantStore } from './grant-store.ts';
 
-export interface UserStoreDeps {
-  readonly clock: Clock;
+export interface UserStoreDeps extends Pick<Ports, 'clock' | 'random'> {
   readonly trustedClock: TrustedClock;
-  readonly random: Random;
   readonly digest: SecretSource;
   /** The account of `local`; undefined if it is root. */
   readonly localAccount: string | undefined;

@@ -17,7 +17,7 @@ import {
 } from '#protocol/frameworks/framework-info.ts';
 import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { Lifecycle } from '../../core/lifecycle.ts';
-import type { Clock, Logger, Random } from '../../ports/actor.ts';
+import type { Ports } from '../../ports/actor.ts';
 import type { Inspection } from '../../ports/inspection.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import { SharedLimit } from '../../shared/auth/shared-limit.ts';
@@ -47,10 +47,7 @@ import { PausableClock } from './pausable-clock.ts';
 import { checkOwner, checkRoles, findRevocationReason } from './permissions.ts';
 import { Subscriptions } from './subscriptions.ts';
 
-export interface FrameworkManagerDeps {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
+export interface FrameworkManagerDeps extends Pick<Ports, 'clock' | 'log' | 'random'> {
   readonly inspection?: Inspection | undefined;
   readonly allocator: Allocator;
   readonly ledger: Ledger;

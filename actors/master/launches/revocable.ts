@@ -6,7 +6,7 @@
  */
 import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
 import { createTimeLimit } from '../../core/time-slicer.ts';
-import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Ports } from '../../ports/actor.ts';
 import type { Launch } from '../model/launch.ts';
 import { toMesosResources } from '../model/offer.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
@@ -26,9 +26,7 @@ import { updateRunTime } from './series.ts';
 
 const LENDING_MS_PER_TURN = 20;
 
-export interface RevocableLaunchesDeps {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface RevocableLaunchesDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly leader: LeaderStatus;
   readonly ledger: Ledger;
   readonly lending: LendingPass;

@@ -137,7 +137,6 @@ export class Leadership implements ServingLeadership {
         this.kernel.forecast.getExpectedStartMs(requestId as RequestId),
       hasRequestsAhead: (id) => this.kernel.allocator.queries.hasRequestsAhead(id as RequestId),
       directories,
-      problems: this.kernel.problems,
       serviceHost: createServiceHost(this.kernel, options.bundled.id, options),
     });
     this.tombstones = new TombstoneCollector(this.kernel, this.bundled);

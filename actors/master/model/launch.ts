@@ -47,7 +47,9 @@ export interface Amendment {
 }
 
 /** The time, reason and other details of a transition. */
-export interface TransitionDetails extends Report {
+export interface TransitionDetails
+  extends Report,
+    Pick<StatusUpdate, 'details' | 'used' | 'revocation'> {
   readonly atMs: number;
   readonly source?: TaskStatus['source'];
   readonly reason?: TaskReason;
@@ -58,9 +60,6 @@ export interface TransitionDetails extends Report {
   readonly killedAfterSeconds?: number;
   readonly memoryKill?: string;
   readonly failedWithHost?: boolean;
-  readonly details?: StatusUpdate['details'];
-  readonly used?: StatusUpdate['used'];
-  readonly revocation?: StatusUpdate['revocation'];
   readonly signal?: string;
 }
 

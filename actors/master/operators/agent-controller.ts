@@ -21,35 +21,23 @@ import type { SuspectHostTracker } from '../launches/suspect-hosts.ts';
 import type { Agent } from '../model/agent.ts';
 import { getKillGraceMs, getTimeLimitMs, getWarningMs, type Launch } from '../model/launch.ts';
 import type { OfferManager } from '../offers/offer-manager.ts';
-import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
-import type { HostList } from '../state/host-list.ts';
-import {
-  type DrainRecord,
-  type MaintenanceRecord,
-  type MaintenanceStore,
-  toDrainView,
-} from '../state/maintenance.ts';
+import { type DrainRecord, type MaintenanceRecord, toDrainView } from '../state/maintenance.ts';
 import type { VolumeMover } from '../volumes/mover.ts';
-import type { VolumeManager } from '../volumes/volume-manager.ts';
-import { LeavingHosts } from './leaving-hosts.ts';
+import { LeavingHosts, type LeavingHostsDeps } from './leaving-hosts.ts';
 
-export interface AgentControllerDeps {
+export interface AgentControllerDeps extends LeavingHostsDeps {
   readonly slicer: CommitSlicer;
   readonly clock: Clock;
   readonly trustedClock: TrustedClock;
   readonly timing: MasterTiming;
   readonly log: Logger;
-  readonly maintenance: MaintenanceStore;
   readonly agents: AgentRegistry;
-  readonly hosts: HostList;
   readonly launchLifecycle: LaunchLifecycle;
   readonly suspects: Pick<SuspectHostTracker, 'clear'>;
   readonly liveness: Pick<LivenessMonitor, 'withdraw' | 'remove'>;
   readonly messenger: AgentMessenger;
-  readonly ledger: Ledger;
-  readonly volumes: VolumeManager;
   readonly mover: VolumeMover;
   readonly catalog: Pick<CatalogPublisher, 'listener'>;
   readonly offers: Pick<OfferManager, 'rescindOfAgent'>;

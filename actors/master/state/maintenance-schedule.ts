@@ -12,7 +12,7 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import type { WriteGroup } from '../../client/system/bundled-framework.ts';
 import { RecordStore } from '../../client/system/record-store.ts';
 import type { RecordReader } from '../../client/tree-reader.ts';
-import type { Clock, Logger } from '../../ports/actor.ts';
+import type { Ports } from '../../ports/actor.ts';
 import { BoundedMap } from '../../shared/bounded-map.ts';
 import type { Agent } from '../model/agent.ts';
 import type { AgentMessenger } from './agent-messenger.ts';
@@ -44,9 +44,7 @@ export interface ScheduledMachine {
   isDown: boolean;
 }
 
-export interface MaintenanceScheduleDeps {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface MaintenanceScheduleDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly agents: AgentRegistry;
   readonly messenger: AgentMessenger;
 }

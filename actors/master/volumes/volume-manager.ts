@@ -19,7 +19,7 @@ import { DEFAULT_ROLE } from '#protocol/resources/role-names.ts';
 import { areVolumePathsValid, type NamedVolumes } from '#protocol/resources/volumes.ts';
 import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import type { ServiceListener, VolumeClaim } from '../../client/system/service-host.ts';
-import type { Clock, Logger, Random } from '../../ports/actor.ts';
+import type { Ports } from '../../ports/actor.ts';
 import { mayManage } from '../../shared/auth/caller.ts';
 import { type Holder, SharedLimit } from '../../shared/auth/shared-limit.ts';
 import type { UserStore } from '../auth/user-store.ts';
@@ -31,10 +31,7 @@ import type { LostVolume, Volume } from '../scheduling/ledger/reservations.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
-export interface VolumeManagerDeps {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
+export interface VolumeManagerDeps extends Pick<Ports, 'clock' | 'log' | 'random'> {
   readonly ledger: Ledger;
   readonly agents: AgentRegistry;
   readonly messenger: AgentMessenger;

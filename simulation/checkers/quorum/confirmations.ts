@@ -4,8 +4,7 @@
  * behind.
  */
 
-import { decodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
-import { decodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
+import { decodeEntry, decodeOperation } from '#actors/coord/znodes/testing/codecs.ts';
 import { NO_BALLOT, type SessionId } from '#protocol/core/ids.ts';
 import type { CoordNode } from '../../nodes/coord.ts';
 import type { AppliedSlot } from '../../oracles/log-oracle.ts';

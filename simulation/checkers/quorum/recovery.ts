@@ -7,7 +7,6 @@ import { openData } from '#actors/coord/log/open.ts';
 import { scanRecords } from '#actors/coord/log/records.ts';
 import { fromDisk, segmentNumber } from '#actors/coord/log/segments.ts';
 import type { PaxosStatus, Recovered, Value } from '#actors/coord/paxos/model/contract.ts';
-import { znodeStates } from '#actors/coord/znodes/state-machine.ts';
 import type { Logger, Storage } from '#actors/ports/actor.ts';
 import type { Ballot, DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
 import { Lifetime } from '../../core/lifetime.ts';
@@ -90,7 +89,7 @@ export class RecoveryChecker implements TrafficListener {
     const storage = hasRot ? damageRecord(intact, random) : intact;
     const errors: string[] = [];
     const log = collectErrors(errors);
-    const { recovered } = openData({ storage, random, log, member, znodes: znodeStates });
+    const { recovered } = openData({ storage, random, log, member });
     const losses = hasRot ? [] : [...errors, ...this.listLosses(recovered, status)];
     const [problem] = [...this.listWrongValues(recovered), ...losses];
     if (problem !== undefined)

@@ -1,9 +1,9 @@
 /** Each checker accepts a correct history, and reports one that breaks its promise. */
 import { describe, expect, test } from 'vitest';
 import { encodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
-import { encodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
 import type { Applied } from '#actors/coord/znodes/model/contract.ts';
 import { znodeStates } from '#actors/coord/znodes/state-machine.ts';
+import { encodeOperation } from '#actors/coord/znodes/testing/codecs.ts';
 import type { MemberId, Slot } from '#protocol/core/ids.ts';
 import type { Operation, WriteOperation } from '#protocol/znodes/operations.ts';
 import { TreeOracle, toStat } from '../../oracles/tree-oracle.ts';

@@ -183,7 +183,7 @@ export class NatsApi implements ClientApi {
     let request: PendingRequest | undefined;
     try {
       const { format, value } = decode(delivery.payload);
-      request = this.pending.create(name, delivery, format, nowMs);
+      request = this.pending.create(delivery, format, nowMs);
       if (this.pending.size >= PENDING_MAX && !this.mayUseReserve(value)) {
         throw new MesozooError(
           'TOO_MANY_REQUESTS',
@@ -196,9 +196,7 @@ export class NatsApi implements ClientApi {
       if (!(error instanceof MesozooError)) throw error;
       this.log.debug('request rejected', { name, code: error.code, reason: error.message });
       // There is no request yet if the payload could not be decoded.
-      (request ?? this.pending.create(name, delivery, detectFormat(delivery.payload), nowMs)).fail(
-        error,
-      );
+      (request ?? this.pending.create(delivery, detectFormat(delivery.payload), nowMs)).fail(error);
     }
   }
 

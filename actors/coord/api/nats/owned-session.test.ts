@@ -32,7 +32,6 @@ function createSession(number: number) {
     hasRevokedSecret: () => false,
     token: '',
     incarnation: 1 as SessionIncarnation,
-    timeoutMs: 10_000,
     clientNumbered: true,
     number,
     identities: [],
@@ -41,7 +40,7 @@ function createSession(number: number) {
   const open = new PendingRequestTable(transport);
   const begin = (name: string) => {
     const payload = new Uint8Array();
-    return open.create(name, { subject: '', payload, reply: `_INBOX.${name}` }, 'json', 0);
+    return open.create({ subject: '', payload, reply: `_INBOX.${name}` }, 'json', 0);
   };
   return {
     session,

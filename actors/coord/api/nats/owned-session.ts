@@ -40,7 +40,6 @@ export interface OwnedSessionOptions {
   /** Whether the client attached with a secret or a privilege that has been revoked since. */
   readonly hasRevokedSecret: () => boolean;
   readonly incarnation: SessionIncarnation;
-  readonly timeoutMs: number;
   readonly clientNumbered: boolean;
   /** Number of the last applied write. */
   readonly number: number;

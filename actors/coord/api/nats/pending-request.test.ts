@@ -15,7 +15,7 @@ describe('pending requests', () => {
   it('are counted until they are answered, in any order', () => {
     const open = new PendingRequestTable(transport);
     const [first, second, third, joined] = [1, 2, 3, 4].map(() => {
-      const request = open.create('get', delivery, 'json', 0);
+      const request = open.create(delivery, 'json', 0);
       open.track(request);
       return request;
     });
@@ -34,10 +34,10 @@ describe('pending requests', () => {
 
   it('that were answered behind a slow one do not count, and do not move its deadline', () => {
     const open = new PendingRequestTable(transport);
-    const first = open.create('sync', delivery, 'json', 0);
+    const first = open.create(delivery, 'json', 0);
     open.track(first);
     for (let index = 0; index < 10_000; index++) {
-      const request = open.create('get', delivery, 'json', 1);
+      const request = open.create(delivery, 'json', 1);
       open.track(request);
       request.answer({});
     }
@@ -57,7 +57,7 @@ describe('a reply that does not fit into a message', () => {
     ['a read', false, 'msgpack', 'PAYLOAD_TOO_LARGE', true],
   ])('to %s (submitted: %s) in %s becomes %s', (_, isSubmitted, format, code, definite) => {
     published.length = 0;
-    const request = new PendingRequestTable(transport).create('multi', delivery, format, 0);
+    const request = new PendingRequestTable(transport).create(delivery, format, 0);
     request.isSubmitted = isSubmitted;
     request.answer({ results: 'x'.repeat(8192) });
     const reply = decode(published[0]!.payload);

@@ -14,7 +14,6 @@ import { limits } from '#protocol/core/limits.ts';
 import { isReplySubject } from '#protocol/nats/subjects.ts';
 
 export class PendingRequest {
-  readonly name: string;
   readonly deadlineAtMs: number;
   /** Whether the write has been submitted to the quorum. */
   isSubmitted = false;
@@ -29,9 +28,8 @@ export class PendingRequest {
   private readonly transport: Transport;
   private readonly callers: { readonly reply: string; readonly format: PayloadFormat }[] = [];
 
-  constructor(transport: Transport, name: string, deadlineAtMs: number) {
+  constructor(transport: Transport, deadlineAtMs: number) {
     this.transport = transport;
-    this.name = name;
     this.deadlineAtMs = deadlineAtMs;
   }
 
@@ -160,8 +158,8 @@ export class PendingRequestTable {
     return this.count.open;
   }
 
-  create(name: string, delivery: Delivery, format: PayloadFormat, nowMs: number): PendingRequest {
-    const request = new PendingRequest(this.transport, name, nowMs + limits.requestDeadlineMs);
+  create(delivery: Delivery, format: PayloadFormat, nowMs: number): PendingRequest {
+    const request = new PendingRequest(this.transport, nowMs + limits.requestDeadlineMs);
     request.addCaller(delivery.reply, format);
     return request;
   }

@@ -141,7 +141,6 @@ export class SessionRequestHandler {
         id,
         ...secrets,
         incarnation: result.incarnation,
-        timeoutMs: result.timeoutMs,
         clientNumbered: view.clientNumbered,
         number: result.number,
         events: body.eventsTo === undefined ? undefined : { subject: body.eventsTo, format },

@@ -3,16 +3,7 @@
  * tree, sessions, watches and ACLs as NATS clients.
  */
 
-import type {
-  Clock,
-  Gss,
-  Http,
-  Logger,
-  Random,
-  Tcp,
-  TcpAddress,
-  TcpConnection,
-} from '#actors/ports/actor.ts';
+import type { Gss, Http, Ports, Tcp, TcpAddress, TcpConnection } from '#actors/ports/actor.ts';
 import { answerProbe, PROBE_PATHS, type Probes } from '#actors/shared/http/probes.ts';
 import type { MetricFamily } from '#actors/shared/prometheus.ts';
 import type { SecretSource } from '#protocol/auth/keyring.ts';
@@ -40,13 +31,10 @@ import type { MemberInfo, ProcessInfo } from './stats/server-info.ts';
 import { encodeText, type TextPieces } from './stats/text-output.ts';
 import { eventTypes } from './wire/opcodes.ts';
 
-export interface GatewayOptions {
+export interface GatewayOptions extends Pick<Ports, 'clock' | 'log' | 'random'> {
   readonly tcp: Tcp;
   /** If absent, the admin and metrics endpoints are not served. */
   readonly http?: Http | undefined;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
   readonly quorum: Quorum;
   readonly settings: GatewaySettings;
   readonly host: string;

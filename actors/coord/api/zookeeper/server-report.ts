@@ -1,26 +1,20 @@
 /** Builds the `ServerReport` of a coord on demand. */
 
-import type { Clock } from '#actors/ports/actor.ts';
 import type { MemberId, SessionId } from '#protocol/core/ids.ts';
 import type { SessionView, ZnodeState } from '../../znodes/model/contract.ts';
-import type { GatewaySettings } from './config/settings.ts';
 import type { ClientConnection } from './connection/connection.ts';
-import type { Gateway } from './gateway.ts';
+import type { Gateway, GatewayOptions } from './gateway.ts';
 import type { ConnectionReport, ServerMode, ServerReport, SessionReport } from './stats/report.ts';
-import type { MemberInfo, ProcessInfo } from './stats/server-info.ts';
+import type { MemberInfo } from './stats/server-info.ts';
 import { mapLazily } from './stats/text-output.ts';
 
-export interface ReportOptions {
+export interface ReportOptions
+  extends Pick<GatewayOptions, 'process' | 'settings' | 'host' | 'port' | 'clock'> {
   readonly gateway: Gateway;
   readonly state: ZnodeState;
   readonly member: MemberId;
   readonly isServing: boolean;
   readonly memberInfo: MemberInfo;
-  readonly process: ProcessInfo;
-  readonly settings: GatewaySettings;
-  readonly host: string;
-  readonly port: number;
-  readonly clock: Clock;
   readonly startedMs: number;
 }
 
@@ -89,7 +83,6 @@ export function buildServerReport(options: ReportOptions): ServerReport {
     lastSnapshot: memberInfo.lastSnapshot,
     digests: memberInfo.digests,
     uptimeMs: Math.round(clock.monotonicMs() - options.startedMs),
-    nowMs,
     openFiles: process.openFiles(),
     openFilesMax: process.openFilesMax,
     environment: process.environment,

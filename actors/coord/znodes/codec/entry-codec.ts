@@ -43,20 +43,6 @@ export function encodeFramedEntry(
   return entryWriter.take();
 }
 
-/** Throws MesozooError BAD_REQUEST. The operations are views of `bytes`. */
-export function decodeEntry(bytes: Uint8Array): {
-  readonly ballot: Ballot;
-  readonly wallMs: number;
-  readonly operations: readonly Uint8Array[];
-} {
-  const reader = new ByteReader(bytes);
-  const { ballot, wallMs, count } = readEntryHead(reader);
-  const operations: Uint8Array[] = [];
-  for (let index = 0; index < count; index++) operations.push(reader.block());
-  reader.finish();
-  return { ballot, wallMs, operations };
-}
-
 export function readEntryHead(reader: ByteReader): {
   ballot: Ballot;
   wallMs: number;

@@ -4,9 +4,9 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
 import type { Operation, ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { scaleRuns } from '#tests/long-form.ts';
+import { decodeEntry, decodeOperation, encodeOperation } from '../testing/codecs.ts';
 import { create, multi, openAclEntries, set } from '../testing/driver.ts';
-import { decodeEntry, encodeEntry, isEntryComplete } from './entry-codec.ts';
-import { decodeOperation, encodeOperation } from './operation-codec.ts';
+import { encodeEntry, isEntryComplete } from './entry-codec.ts';
 
 const text = fc.string({ unit: 'binary', maxLength: 200 });
 const path = fc.oneof(text, fc.constant(`/${'x'.repeat(4096)}`), fc.constant('/ä/漢字'));

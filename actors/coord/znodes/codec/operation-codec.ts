@@ -66,11 +66,7 @@ export type MutableCreate = { -readonly [Field in keyof Create]: Create[Field] }
 
 const writer = new ByteWriter();
 
-export function encodeOperation(operation: Operation): Uint8Array {
-  return encodeTagged(operation, operation.tag);
-}
-
-/** Like `encodeOperation`, with the tag passed separately. */
+/** Encodes an operation, whose tag is passed separately. */
 export function encodeTagged(operation: Omit<Operation, 'tag'>, tag: number): Uint8Array {
   const { body } = operation;
   writer.clear();
@@ -190,10 +186,6 @@ function isOpen(acl: readonly AclEntry[]): boolean {
     only!.scheme === 'world' &&
     only!.id === 'anyone'
   );
-}
-
-export function decodeOperation(bytes: Uint8Array): Operation {
-  return readOperation(new ByteReader(bytes));
 }
 
 /**

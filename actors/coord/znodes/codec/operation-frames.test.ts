@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { decodeEntry, encodeFramedEntry } from './entry-codec.ts';
+import { decodeEntry } from '../testing/codecs.ts';
+import { encodeFramedEntry } from './entry-codec.ts';
 import {
   countFrames,
   encodeFrames,

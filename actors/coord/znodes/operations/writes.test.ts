@@ -3,7 +3,7 @@ import type { Slot } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { permissions, type Stat, type ZnodeOperation } from '#protocol/znodes/operations.ts';
 import { encodeEntry } from '../codec/entry-codec.ts';
-import { encodeOperation } from '../codec/operation-codec.ts';
+import { encodeOperation } from '../testing/codecs.ts';
 import {
   check,
   create,

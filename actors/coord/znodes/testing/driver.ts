@@ -9,9 +9,9 @@ import {
   type ZnodeOperation,
 } from '#protocol/znodes/operations.ts';
 import { encodeEntry } from '../codec/entry-codec.ts';
-import { encodeOperation } from '../codec/operation-codec.ts';
 import type { Applied, ZnodeState } from '../model/contract.ts';
 import { znodeStates } from '../state-machine.ts';
+import { encodeOperation } from './codecs.ts';
 
 export const START_MS = 1_700_000_000_000;
 export const openAclEntries: readonly AclEntry[] = [

@@ -10,7 +10,7 @@
 
 import type { CoordClient } from '#actors/client/contract.ts';
 import type { DependentWriter, WriteGroup } from '#actors/client/system/bundled-framework.ts';
-import type { Clock, Logger, Timer } from '#actors/ports/actor.ts';
+import type { Ports, Timer } from '#actors/ports/actor.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { baseName, parentPath } from '#protocol/znodes/paths.ts';
@@ -24,9 +24,7 @@ const ATTEMPTS_MAX = 3;
 const CHANGES_PER_MULTI = 500;
 const BYTES_PER_MULTI = 256 * 1024;
 
-export interface MirrorDeps {
-  readonly clock: Clock;
-  readonly log: Logger;
+export interface MirrorDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly client: CoordClient;
   readonly acl: readonly AclEntry[];
   /** Puts a write behind that of the state which it publishes, so that both can share one commit. */

@@ -4,7 +4,7 @@
  */
 
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
-import type { Clock, Random } from '#actors/ports/actor.ts';
+import type { Ports } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import type { RecordCipher } from '#actors/shared/auth/record-cipher.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -23,10 +23,8 @@ import { type Admission, recordDefaults } from './admission.ts';
 import type { Entrance } from './entrances.ts';
 import { validateSize } from './size.ts';
 
-export interface SubmitDeps {
+export interface SubmitDeps extends Pick<Ports, 'clock' | 'random'> {
   readonly admission: Admission;
-  readonly clock: Clock;
-  readonly random: Random;
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
   readonly getRecordBytesMax: BundledDeps['getRecordBytesMax'];

@@ -7,7 +7,7 @@
  * Task requests arrive through submissions/ instead, which keeps them across a failover.
  */
 
-import type { Clock, Delivery, Logger, Subscription, Transport } from '#actors/ports/actor.ts';
+import type { Delivery, Ports, Subscription } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { OwnerCounts, SharedLimit, toHolder } from '#actors/shared/auth/shared-limit.ts';
 import { publishReply } from '#actors/shared/replies.ts';
@@ -74,14 +74,11 @@ const pendingLimit = new SharedLimit({
   remedy: 'try again later',
 });
 
-export interface NatsDispatcherDeps {
+export interface NatsDispatcherDeps extends Pick<Ports, 'clock' | 'log' | 'transport'> {
   readonly cluster: string;
   readonly epoch: Epoch;
   readonly users: Pick<UserStore, 'authenticate'>;
   readonly audit: Pick<AuditLog, 'record'>;
-  readonly clock: Clock;
-  readonly transport: Transport;
-  readonly log: Logger;
   readonly afterCommit: (effect: () => void) => void;
   /** False while another master may be the leader. Requests are then held (held-requests.ts). */
   readonly mayServe: () => boolean;

@@ -3,7 +3,7 @@
  * framework's inbox once all earlier writes are committed.
  */
 
-import type { Clock, Logger, Subscription, Transport } from '#actors/ports/actor.ts';
+import type { Ports, Subscription } from '#actors/ports/actor.ts';
 import { encode, type PayloadFormat } from '#protocol/core/codec.ts';
 import type { FrameworkEvent } from '#protocol/frameworks/framework-events.ts';
 import { type EventStream, HEARTBEAT_SECONDS } from '../../model/event-stream.ts';
@@ -12,10 +12,7 @@ import { type EventStream, HEARTBEAT_SECONDS } from '../../model/event-stream.ts
 const HEARTBEAT_TIMEOUT_MS = 10_000;
 const PAUSE_THRESHOLD_MS = 2_000;
 
-export interface NatsEventStreamDeps {
-  readonly clock: Clock;
-  readonly transport: Transport;
-  readonly log: Logger;
+export interface NatsEventStreamDeps extends Pick<Ports, 'clock' | 'log' | 'transport'> {
   readonly afterCommit: (effect: () => void) => void;
   readonly id: string;
   readonly inbox: string;

@@ -9,7 +9,7 @@ import type {
   SecretStorage,
   SecretsInUse,
 } from '#actors/client/system/bundled-framework.ts';
-import type { Clock, Logger, Random, Timer, TrustedClock } from '#actors/ports/actor.ts';
+import type { Ports, Timer, TrustedClock } from '#actors/ports/actor.ts';
 import type { PayloadFile, Seal, TaskPayload } from '#actors/shared/auth/seal.ts';
 import {
   countEntries,
@@ -25,11 +25,8 @@ import type { TaskInfo } from '#protocol/tasks/spec/task-info.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { SecretReplica, SecretSet } from './replica.ts';
 
-export interface SecretManagerDeps {
-  readonly clock: Clock;
+export interface SecretManagerDeps extends Pick<Ports, 'clock' | 'log' | 'random'> {
   readonly trustedClock: TrustedClock;
-  readonly random: Random;
-  readonly log: Logger;
   readonly client: CoordClient;
   readonly seal: Seal;
   readonly copy: SecretReplica;

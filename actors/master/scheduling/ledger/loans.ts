@@ -5,30 +5,20 @@
  */
 import { assert } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
-import {
-  add,
-  type FullQuantities,
-  type Quantities,
-  subtract,
-  type Tally,
-} from '#protocol/resources/quantities.ts';
+import { add, type Quantities, subtract, type Tally } from '#protocol/resources/quantities.ts';
 import {
   addResources,
   NOTHING,
   type Resources,
   subtractResources,
 } from '#protocol/resources/resources.ts';
-import type { Account, Role } from '../roles/role.ts';
-import type { ResourcePool } from './allocation.ts';
+import type { Role } from '../roles/role.ts';
+import type { Allocation, ResourcePool } from './allocation.ts';
 
-export interface Loan {
+export interface Loan
+  extends Pick<Allocation, 'account' | 'user' | 'kind' | 'resources' | 'quantities'> {
   /** The agent's unreserved pool. */
   readonly pool: ResourcePool;
-  readonly account: Account;
-  readonly user: string;
-  readonly kind: string | undefined;
-  readonly resources: Resources;
-  readonly quantities: FullQuantities;
 }
 
 /** An agent's last report: its allocated and unused cpus, including those that it has lent. */

@@ -307,7 +307,6 @@ export class ClientConnection implements TcpHandlers {
       quorum,
       settings,
       random,
-      log,
       admits,
       holder: this.requests.credentials.holder,
       out: this.out,

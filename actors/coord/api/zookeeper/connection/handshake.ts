@@ -5,7 +5,7 @@
  */
 
 import type { SessionStart } from '#actors/coord/sessions/member-session.ts';
-import type { Logger, Random } from '#actors/ports/actor.ts';
+import type { Random } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
 import type { OperationResult } from '#protocol/znodes/operations.ts';
@@ -27,7 +27,6 @@ export interface HandshakeOptions {
   readonly quorum: Quorum;
   readonly settings: GatewaySettings;
   readonly random: Random;
-  readonly log: Logger;
   /** Whether the connection throttle admits a new or resumed session. */
   readonly admits: (isRenewal: boolean) => boolean;
   readonly holder: SessionHolder;

@@ -55,7 +55,6 @@ export interface ServerReport {
   readonly digests: readonly { readonly zxid: bigint; readonly digest: bigint }[];
 
   readonly uptimeMs: number;
-  readonly nowMs: number;
   readonly openFiles: number;
   readonly openFilesMax: number;
   /** The lines of `envi` after the version, in order, starting with `host.name`. */

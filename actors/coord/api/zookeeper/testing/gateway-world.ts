@@ -7,9 +7,9 @@ import type { ReconfigArguments, ReconfigDone } from '#actors/coord/membership/m
 import type { OperationDone } from '#actors/coord/replication/forwarding.ts';
 import { WorkScheduler } from '#actors/coord/timing/work-scheduler.ts';
 import { encodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
-import { encodeOperation } from '#actors/coord/znodes/codec/operation-codec.ts';
 import { runAtOnce } from '#actors/coord/znodes/model/steps.ts';
 import { znodeStates } from '#actors/coord/znodes/state-machine.ts';
+import { encodeOperation } from '#actors/coord/znodes/testing/codecs.ts';
 import type { Clock, Logger, Tcp, TcpConnection, TcpHandlers } from '#actors/ports/actor.ts';
 import type { SecretSource } from '#protocol/auth/keyring.ts';
 import type { MemberId, SessionId, Slot } from '#protocol/core/ids.ts';

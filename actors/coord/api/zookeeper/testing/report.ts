@@ -81,7 +81,6 @@ export const recordedReport: ServerReport = {
   lastSnapshot: { zxid: 0, savedAtMs: 1795590000000 },
   digests: [{ zxid: 128n, digest: 1371985504n }],
   uptimeMs: 64488,
-  nowMs: 1795590275000,
   openFiles: 40,
   openFilesMax: 20000,
   environment: [
