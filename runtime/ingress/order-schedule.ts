@@ -5,7 +5,8 @@
  * in a row, of which it forgives one a day. Caddy validates up to three times for one of our orders.
  */
 
-const HOUR_MS = 3_600_000;
+import { HOUR_MS } from '#protocol/core/units.ts';
+
 /** For an order that has left no trace, and so has probably not reached the CA. */
 const SILENT_DELAY_MS = 10_000;
 const FAILURE_DELAY_MS = 600_000;
@@ -23,9 +24,11 @@ export const PATIENCE_MS = 60_000;
 
 export class OrderSchedule {
   readonly sinceMs: number;
+  /** All orders since `sinceMs`. Nothing lowers it, so no sequence of checks can exceed the budget. */
   private orders = 0;
-  /** The orders that count for the delay. */
+  /** The latest of `orders`, which count for the delay: 0 <= streak <= orders. */
   private streak = 0;
+  /** The time of the last order, or `sinceMs` before the first. */
   private orderedAtMs: number;
   private notBeforeMs = 0;
   private hasFailed = false;
