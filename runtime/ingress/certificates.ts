@@ -6,9 +6,9 @@
  * answers and that the name leads to the ingress, and order as soon as both hold. Between our
  * orders, no other client can start one.
  */
-import { X509Certificate } from 'node:crypto';
+import { hash, X509Certificate } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
-import { globSync } from 'node:fs';
+import { globSync, rmSync } from 'node:fs';
 import { get } from 'node:https';
 import { connect, createSecureContext } from 'node:tls';
 import { limits } from '#protocol/core/limits.ts';
@@ -17,7 +17,8 @@ import {
   type CertificateStatus,
   type IngressFault,
 } from '#protocol/services/ingress.ts';
-import { tryReadText } from '../basics/try-read.ts';
+import { tryRead, tryReadText } from '../basics/try-read.ts';
+import { replaceFileSync } from '../storage/blocking-files.ts';
 import type { Settings } from './caddy-config.ts';
 import { OrderSchedule, PATIENCE_MS } from './order-schedule.ts';
 import { findRateLimit, type RateLimit } from './rate-limit.ts';
@@ -96,8 +97,7 @@ export class Certificates {
     const isKnown = domains.every((domain) => domain in this.statuses);
     if (isKnown && performance.now() - this.readAtMs < READ_INTERVAL_MS) return this.statuses;
     this.readAtMs = performance.now();
-    for (const domain of this.orders.keys())
-      if (!domains.includes(domain)) this.orders.delete(domain);
+    for (const domain of this.orders.keys()) if (!domains.includes(domain)) this.forget(domain);
     this.statuses = Object.fromEntries(domains.map((domain) => [domain, this.examine(domain)]));
     const detailed = Object.values(this.statuses).filter(({ detail }) => detail !== undefined);
     for (const status of detailed.slice(DETAILS_MAX)) status.detail = '…';
@@ -113,7 +113,8 @@ export class Certificates {
     order.rateLimit = findRateLimit(error);
     const { text = error, retryAtMs } = order.rateLimit ?? {};
     order.failure = { obstacle: 'order', detail: toDetail(text) };
-    order.schedule.recordFailure(retryAtMs && retryAtMs - Date.now() + performance.now());
+    order.schedule.recordFailure(retryAtMs && retryAtMs - getOriginMs());
+    this.save(domain, order);
   }
 
   /** Answers Caddy, which asks before it orders, renews or loads a certificate. */
@@ -132,7 +133,7 @@ export class Certificates {
     if (own !== undefined) return { ...assess(own), isOwn: true };
     const stored = this.readStored(domain);
     if (stored !== undefined && !hasOnlyLeft(stored, RENEWAL_PART)) {
-      this.orders.delete(domain);
+      this.forget(domain);
       return assess(stored);
     }
     const order = this.pursue(domain);
@@ -156,15 +157,38 @@ export class Certificates {
 
   private pursue(domain: string): Order {
     const nowMs = performance.now();
-    const order = this.orders.get(domain) ?? {
-      schedule: new OrderSchedule(nowMs),
-      probeAtMs: nowMs,
-      permittedUntilMs: 0,
-      isConnected: false,
-    };
+    const order = this.orders.get(domain) ?? this.load(domain, nowMs);
     this.orders.set(domain, order);
     if (nowMs >= order.probeAtMs) void this.advance(domain, order);
     return order;
+  }
+
+  private load(domain: string, nowMs: number): Order {
+    const { schedule: saved, ...causes } =
+      tryRead(() => JSON.parse(tryReadText(this.getOrderPath(domain))!)) ?? {};
+    const schedule = new OrderSchedule(nowMs);
+    if (saved !== undefined) schedule.restore(saved, getOriginMs());
+    return { ...causes, schedule, probeAtMs: nowMs, permittedUntilMs: 0, isConnected: false };
+  }
+
+  /** An error is only logged, because a full disk must not stop the ingress. */
+  private save(domain: string, { schedule, failure, rateLimit }: Order): void {
+    const text = JSON.stringify({ schedule: schedule.save(getOriginMs()), failure, rateLimit });
+    try {
+      replaceFileSync(this.getOrderPath(domain), text);
+    } catch (error) {
+      console.error(`cannot save the orders of ${domain}: ${(error as Error).message}`);
+    }
+  }
+
+  private forget(domain: string): void {
+    this.orders.delete(domain);
+    tryRead(() => rmSync(this.getOrderPath(domain), { force: true }));
+  }
+
+  /** Outside the storage, in which Caddy's account could plant a link. A domain may be too long a name. */
+  private getOrderPath(domain: string): string {
+    return `${this.settings.storage}-${hash('sha256', domain).slice(0, 16)}.json`;
   }
 
   private async advance(domain: string, order: Order): Promise<void> {
@@ -177,6 +201,7 @@ export class Certificates {
     order.schedule.recordCheck(obstacle && `${obstacle.obstacle} ${addresses.toSorted()}`);
     if (order.isConnected || nowMs < order.schedule.dueAtMs) return;
     order.schedule.recordOrder(nowMs);
+    this.save(domain, order);
     order.permittedUntilMs = nowMs + PERMISSION_MS;
     setRenewalLock(this.settings.storage, domain, false);
     order.isConnected = true;
@@ -213,10 +238,15 @@ export class Certificates {
   }
 }
 
+/** Returns the wall clock's time at the monotonic time 0. */
+function getOriginMs(): number {
+  return Date.now() - performance.now();
+}
+
 function describeRateLimit({ rateLimit, schedule }: Order): Partial<CertificateStatus> {
   if (rateLimit === undefined) return {};
   // Whole minutes keep the report from changing at each reading.
-  const dueAtMs = schedule.dueAtMs - performance.now() + Date.now();
+  const dueAtMs = schedule.dueAtMs + getOriginMs();
   const limitedUntilMs = Math.ceil(dueAtMs / MINUTE_MS) * MINUTE_MS;
   return { limitedUntilMs, resumeUrl: rateLimit.resumeUrl };
 }

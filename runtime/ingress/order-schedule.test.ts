@@ -59,6 +59,47 @@ test('a repair does not end a rate limit', () => {
   expect(schedule.dueAtMs).toBe(DAY_MS);
 });
 
+/** The new process starts at `nowMs` by the wall clock, and the old one has started at `originMs`. */
+function restart(old: OrderSchedule, originMs: number, nowMs: number): OrderSchedule {
+  const schedule = new OrderSchedule(0);
+  schedule.restore(JSON.parse(JSON.stringify(old.save(originMs))), nowMs);
+  return schedule;
+}
+
+test.each(['name', undefined])(
+  'restarts do not get a name paused if the check finds %s',
+  (found) => {
+    let [schedule, originMs] = [new OrderSchedule(0), 0];
+    const times: number[] = [];
+    for (let nowMs = MINUTE_MS; nowMs < 60 * DAY_MS; nowMs += 5 * MINUTE_MS) {
+      schedule.recordCheck(found);
+      if (nowMs - originMs >= schedule.dueAtMs) {
+        schedule.recordOrder(nowMs - originMs);
+        schedule.recordFailure();
+        times.push(nowMs);
+      }
+      [schedule, originMs] = [restart(schedule, originMs, nowMs), nowMs];
+    }
+    expect(times.slice(0, 3).map((atMs) => atMs / MINUTE_MS)).toEqual([1, 11, 21]);
+    expect(times).toHaveLength(150 + 19);
+  },
+);
+
+test('a restart ends a long delay, but no rate limit', () => {
+  const schedule = new OrderSchedule(0);
+  const lastMs = fail(schedule, 60, () => undefined).at(-1)!;
+  expect(restart(schedule, 0, lastMs).dueAtMs).toBe(10 * MINUTE_MS);
+  schedule.recordFailure(lastMs + DAY_MS);
+  expect(restart(schedule, 0, lastMs).dueAtMs).toBe(DAY_MS);
+});
+
+test('a wall clock that was set back does not postpone the orders', () => {
+  const schedule = new OrderSchedule(0);
+  schedule.recordOrder(0);
+  schedule.recordFailure();
+  expect(restart(schedule, 365 * DAY_MS, 0).dueAtMs).toBe(10 * MINUTE_MS);
+});
+
 const link = `https://portal.example/sfe/v1/unpause?jwt=${'aB_-.'.repeat(70)}x`;
 const retryAtMs = Date.UTC(2030, 0, 2, 3, 4, 5);
 

@@ -12,7 +12,8 @@ const FAILURE_DELAY_MS = 600_000;
 const DELAY_MAX_MS = 6 * HOUR_MS;
 /** Beyond this many orders, there is only one for each `FORGIVEN_MS`. */
 const ORDERS_MAX = 100;
-/** As many again are kept for the moments at which the checks begin to pass. */
+/** More are kept for restarts, and for the moments at which the checks begin to pass. */
+const ORDERS_AFTER_RESTART_MAX = 150;
 const ORDERS_AFTER_REPAIR_MAX = 200;
 const FORGIVEN_MS = 72 * HOUR_MS;
 /**
@@ -21,23 +22,59 @@ const FORGIVEN_MS = 72 * HOUR_MS;
  */
 export const PATIENCE_MS = 60_000;
 
-export class OrderSchedule {
+/** What outlasts a restart. These times are by the wall clock. */
+export interface SavedSchedule {
+  readonly orders: number;
   readonly sinceMs: number;
+  readonly orderedAtMs: number;
+  readonly notBeforeMs: number;
+  readonly hasFailed: boolean;
+  readonly obstacle: string | undefined;
+}
+
+export class OrderSchedule {
+  sinceMs: number;
   private orders = 0;
   /** The orders that count for the delay. */
   private streak = 0;
   private orderedAtMs: number;
   private notBeforeMs = 0;
   private hasFailed = false;
+  private isRestarted = false;
   private obstacle: string | undefined;
 
   constructor(nowMs: number) {
     this.sinceMs = this.orderedAtMs = nowMs;
   }
 
+  /**
+   * Operators restart the ingress after a repair that our checks cannot see, so a restart shortens
+   * the delay to the first one. `originMs` is the wall clock's time at the monotonic time 0.
+   */
+  restore(saved: SavedSchedule, originMs: number): void {
+    // The wall clock may have been set back.
+    this.sinceMs = Math.min(this.sinceMs, saved.sinceMs - originMs);
+    this.orderedAtMs = Math.min(this.orderedAtMs, saved.orderedAtMs - originMs);
+    this.notBeforeMs = saved.notBeforeMs && saved.notBeforeMs - originMs;
+    ({ orders: this.orders, hasFailed: this.hasFailed, obstacle: this.obstacle } = saved);
+    this.streak = 1;
+    this.isRestarted = true;
+  }
+
+  save(originMs: number): SavedSchedule {
+    const { orders, hasFailed, obstacle } = this;
+    return {
+      ...{ orders, hasFailed, obstacle },
+      sinceMs: this.sinceMs + originMs,
+      orderedAtMs: this.orderedAtMs + originMs,
+      notBeforeMs: this.notBeforeMs && this.notBeforeMs + originMs,
+    };
+  }
+
   get dueAtMs(): number {
     const isRepaired = this.streak === 0 && this.obstacle === undefined;
-    const excess = this.orders + 1 - (isRepaired ? ORDERS_AFTER_REPAIR_MAX : ORDERS_MAX);
+    const ordersMax = this.isRestarted ? ORDERS_AFTER_RESTART_MAX : ORDERS_MAX;
+    const excess = this.orders + 1 - (isRepaired ? ORDERS_AFTER_REPAIR_MAX : ordersMax);
     const affordableAtMs = this.sinceMs + excess * FORGIVEN_MS;
     return Math.max(this.orderedAtMs + this.getDelayMs(), affordableAtMs, this.notBeforeMs);
   }
@@ -53,6 +90,7 @@ export class OrderSchedule {
   recordOrder(nowMs: number): void {
     this.orders += 1;
     this.streak += 1;
+    this.isRestarted = false;
     this.orderedAtMs = nowMs;
   }
 

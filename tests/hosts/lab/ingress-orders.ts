@@ -1,12 +1,13 @@
 /**
  * `ingress-orders.ts CADDY missing|due`, in an empty directory and a network namespace of its own.
  * Runs the ingress against a CA that refuses every order, and prints what visitors have caused. The
- * CA fails the ingress's check at first, so that no order is due.
+ * CA fails the ingress's check at first, so that no order is due. After the first order, the ingress
+ * restarts.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { hash, KeyObject } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -101,14 +102,22 @@ if (start === 'due') await storeDueCertificate();
 writeFileSync(ROUTES_FILE, JSON.stringify({ domains: { [DOMAIN]: null }, peers: [] }));
 const settings = { ca: `${CA}/dir`, caRoot: readFileSync('ca.pem', 'utf8'), caddy };
 const program = join(import.meta.dirname, '../../../runtime/ingress/main.ts');
-const ingress = spawn(process.execPath, [program, '127.0.0.1'], {
-  env: { ...process.env, PORT0: '8000', [SETTINGS_VARIABLE]: JSON.stringify(settings) },
-  stdio: ['ignore', 'ignore', 'inherit'],
-});
+const startIngress = () =>
+  spawn(process.execPath, [program, '127.0.0.1'], {
+    env: { ...process.env, PORT0: '8000', [SETTINGS_VARIABLE]: JSON.stringify(settings) },
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
+let ingress = startIngress();
 await awaitStatus('obstacle');
 const early = { served: await visit(), orders };
 passesCheck = true;
 const status = await awaitStatus('resumeUrl');
-console.log(JSON.stringify({ early, status, orders }));
+ingress.kill();
+await once(ingress, 'exit');
+rmSync('report');
+ingress = startIngress();
+const restarted = await awaitStatus('resumeUrl');
+await visit();
+console.log(JSON.stringify({ early, status, restarted, orders }));
 ingress.kill('SIGKILL');
 process.exit();

@@ -41,6 +41,7 @@ test.concurrent.for([
         limitedUntilMs: expect.any(Number),
         resumeUrl: expect.stringMatching(/^https:.*jwt=x{300}$/),
       },
+      restarted: { resumeUrl: expect.stringMatching(/jwt=x{300}$/) },
       orders: 1,
     });
   },

@@ -167,7 +167,7 @@ function explainCertificate(
         return { message: `${fact}, and the CA limits its orders (${detail})`, remedy: limit };
       return {
         message: detail ? `${fact}, and its order has failed (${detail})` : fact,
-        remedy: `check that the CA reaches port 80 under this name; the order is repeated after a growing delay, or at once after ${RESTART}, and an operator can see ${LOGS}`,
+        remedy: `check that the CA reaches port 80 under this name; the order is repeated after a growing delay, or within ten minutes of ${RESTART}, and an operator can see ${LOGS}`,
       };
   }
 }
@@ -176,7 +176,7 @@ function explainRateLimit({ limitedUntilMs, resumeUrl }: CertificateStatus): str
   if (limitedUntilMs === undefined) return undefined;
   const next = `the next order follows at ${formatTime(limitedUntilMs)}`;
   if (resumeUrl === undefined) return `wait for the end of the CA's rate limit; ${next}`;
-  return `if the CA has paused the name, resume it at ${resumeUrl} ; ${next}, or after ${RESTART}`;
+  return `if the CA has paused the name, resume it at ${resumeUrl} ; ${next}, or within ten minutes of ${RESTART}`;
 }
 
 function formatTime(atMs: number): string {
