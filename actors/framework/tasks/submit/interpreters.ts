@@ -15,6 +15,9 @@ const BEFORE_INPUT = new RegExp(`${INTERPRETER}$`);
 /** These hand all of their arguments to a shell. */
 const JOINER =
   /^((\w+=\S*|[!{]|if|then|else|do|while|until|exec|env|time|nohup|sudo|timeout \S+) )*(\S*\/)?(eval|let|trap|ssh|watch)( |$)/;
+/** These may have any options before the program. In `rsync -e ssh`, the arguments are not ssh's. */
+const WRAPPED_SSH =
+  /^(?!.*rsync )(?=(.*[ /])?(sudo|env|command|nice|timeout|stdbuf|setsid|sshpass|srun|xargs) ).* (\S*bin\/)?ssh( |$)/;
 
 /** Whether the argument after `words` is the script of a POSIX shell, also behind `sudo` or the like. */
 export function isShellScript(words: readonly string[]): boolean {
@@ -33,5 +36,6 @@ export function runsInput(words: readonly string[]): boolean {
 
 /** Whether the command that begins with this text parses its arguments once more. */
 export function joinsArguments(commandStart: string): boolean {
-  return JOINER.test(commandStart.trim().replace(/\s+/g, ' '));
+  const text = commandStart.trim().replace(/\s+/g, ' ');
+  return JOINER.test(text) || WRAPPED_SSH.test(text);
 }

@@ -48,6 +48,7 @@ test.each<[Command, string, string]>([
   [{ argv: ['sh', '-c', 'echo {} "$0" "$@"', 'name', '{/}'] }, "d/it's", "d/it's name it's"],
   [{ argv: ['env', '-i', '/bin/sh', '-ec', 'echo {.}'] }, '$(echo ran).x', '$(echo ran)'],
   [{ argv: ['sh', '-c', `echo '"{}"' $(({} + 1))`] }, '41', '"41" 42'],
+  [{ command: 'echo {} | sh' }, 'echo ran', 'ran'],
   [{ argv: ['sh', '-c', '{}'] }, 'echo ran', 'ran'],
 ])('%j with the value %j prints %j', (command, value, output) => {
   expect(run(command, value)).toBe(`${output}\n`);
@@ -65,6 +66,9 @@ test.each<[Command, string, RegExp]>([
   [{ command: 'python3 - <<E\nprint("{}")\nE' }, 'a"b', /part of code/],
   [{ command: 'echo $(({}))' }, 'a[$(b)]', /part of code/],
   [{ argv: ['ssh', 'host', 'wc', '{}'] }, 'a;b', /part of code/],
+  [{ command: 'sudo -u ada ssh host wc {}' }, 'a;b', /part of code/],
+  [{ argv: ['sshpass', '-e', '/usr/bin/ssh', 'host', 'wc', '{}'] }, 'a;b', /part of code/],
+  [{ command: 'seq 2 | xargs -n1 sh -c "echo {}"' }, 'a;b', /part of code/],
   [{ argv: ['python3', '-c', 'open("{}")'] }, 'a"b', /part of code/],
   [{ argv: ['awk', '-F,', '/{}/'] }, 'a"b', /part of code/],
 ])('%j with the value %j is refused', (command, value, reason) => {
@@ -73,6 +77,7 @@ test.each<[Command, string, RegExp]>([
 
 test.each<[Command, string]>([
   [{ command: 'python3 main.py eval -c conf/{} >{.}.log' }, 'a b'],
+  [{ command: 'sudo rsync -ave ssh {} host:' }, 'a b'],
   [{ command: 'ssh {} uptime' }, 'ada@host-1'],
   [{ argv: ['python3', '-c', 'print({})'] }, '0.5'],
   [{ argv: ['sh', '-c', 'wc "$1"', 'sh', '{}'] }, 'a b'],
