@@ -73,18 +73,25 @@ function parseOptions(tokens: readonly string[]): ReadonlyMap<string, string | u
   for (const [index, token] of tokens.entries()) {
     if (PUNCTUATION.test(token) || tokens[index - 1] === '=') continue;
     const value = tokens[index + 1] === '=' ? tokens[index + 2] : undefined;
-    options.set(token, value === undefined || PUNCTUATION.test(value) ? undefined : unquote(value));
+    const name = unquote(token);
+    const isComplete = (tokens[index + 3] ?? ';') === ';' || tokens[index + 4] === '=';
+    // The stray quotes would become part of the password, or it would be cut short.
+    if (USER.test(name) && value !== undefined && (!isComplete || BAD_QUOTES.test(value)))
+      throw invalid(`write ${name}="PASSWORD" on one line, in straight double quotes`);
+    options.set(name, value === undefined || PUNCTUATION.test(value) ? undefined : unquote(value));
   }
   return options;
 }
 
 const invalid = (message: string) => new MesozooError('BAD_ARGUMENT', message);
 
+/** Single or typographic quotes, or a double quote that its line does not close. */
+const BAD_QUOTES = /^['‘’‚“”„«»]|^"$|\n/;
 const PUNCTUATION = /^[{}=;]$/;
 
 /** Splits the text into words, quoted strings and punctuation, and drops Java-style comments. */
 function tokenize(text: string): readonly string[] {
-  const pattern = /\/\/[^\n]*|\/\*.*?\*\/|"(?:[^"\\]|\\.)*"|[{}=;]|[^\s{}=;"]+/gs;
+  const pattern = /\/\/[^\n]*|\/\*.*?\*\/|"(?:[^"\\]|\\.)*"|[{}=;"]|[^\s{}=;"]+/gs;
   return (text.match(pattern) ?? []).filter((token) => !/^\/[/*]/.test(token));
 }
 

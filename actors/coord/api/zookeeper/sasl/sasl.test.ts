@@ -143,10 +143,12 @@ describe('a JAAS file', () => {
       Server {
         org.apache.zookeeper.server.auth.DigestLoginModule required
         user_super="admin;{}=secret"
+        "user_cy@example.org"="c"
         user_bob = "b\\"ob" debug=true;
       };`;
     expect(users(text)).toEqual([
       ['super', 'admin;{}=secret'],
+      ['cy@example.org', 'c'],
       ['bob', 'b"ob'],
     ]);
   });
@@ -156,6 +158,12 @@ describe('a JAAS file', () => {
     ['Server { x required user_a="secret";', /^the section "Server" is not closed$/],
     ['Server { x required; };', /has no user_NAME="password"$/],
     ['Server { x required user_a; };', /^user_a has no password$/],
+    ...["'secret'", '“secret”', 'two words', '"secret', 'secret"', '"a\nuser_b="b"'].map(
+      (value): [string, RegExp] => [
+        `Server { x required user_a=${value}; };`,
+        /^write user_a="PASSWORD" on one line, in straight double quotes$/,
+      ],
+    ),
     ['Server { x.Krb5LoginModule required; };', /needs useKeyTab=true/],
     [
       'Server { x.Krb5LoginModule required useKeyTab=false keyTab=k principal="a/b"; };',
