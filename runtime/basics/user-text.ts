@@ -35,14 +35,18 @@ export function decodeVerbatim(bytes: Uint8Array, source: string, unchecked?: Re
   return decodeOrRefuse(bytes, source, unchecked, 'save it as UTF-8, or as base64 if it is binary');
 }
 
+export function findEncoding(bytes: Uint8Array): string {
+  const mark = Buffer.from(bytes.subarray(0, 2)).toString('hex');
+  return { fffe: 'UTF-16LE', feff: 'UTF-16BE' }[mark] ?? 'UTF-8';
+}
+
 function decodeOrRefuse(
   bytes: Uint8Array,
   source: string,
   unchecked: RegExp | undefined,
   remedy: string,
 ): string {
-  const mark = Buffer.from(bytes.subarray(0, 2)).toString('hex');
-  const encoding = { fffe: 'UTF-16LE', feff: 'UTF-16BE' }[mark] ?? 'UTF-8';
+  const encoding = findEncoding(bytes);
   // The decoder drops the mark.
   const decode = (fatal: boolean) => new TextDecoder(encoding, { fatal }).decode(bytes);
   const valid = tryRead(() => decode(true));

@@ -7,14 +7,17 @@ import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { quoteShellWordIfNeeded } from '#protocol/core/shell-quote.ts';
+import { tryRead } from '#runtime/basics/try-read.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import { readInput } from '../../core/bounded-input.ts';
 import type { Platform } from '../../core/context.ts';
-import { documentLimit, formatIssue } from '../../tasks/jobs/document.ts';
+import { documentLimit, formatIssue, hintAtNoBreakSpace } from '../../tasks/jobs/document.ts';
 import { ServiceFile } from '../file/service-file.ts';
 import { parseAssignment, type VariableOptions } from '../file/variables.ts';
 import { listLocalImages } from './container-rules.ts';
 import type { LocalFacts, Project } from './rule.ts';
 import { listSecretVariables } from './storage-rules.ts';
+import { checkEnvFile, listEnvFiles, readRegularFile } from './text-files.ts';
 import { findComposeKey, toApplicationName, translateProject } from './translate.ts';
 
 /** Compose takes the first that exists. */
@@ -44,6 +47,8 @@ export class ComposeFile {
   private readonly paths: readonly string[];
   /** The options of `docker compose`, except for the files. */
   private readonly flags: readonly string[];
+  /** The files with the variables of the Compose file itself. */
+  private readonly envFiles: readonly string[];
   readonly project: Project;
 
   /** `-` is stdin. */
@@ -71,6 +76,9 @@ export class ComposeFile {
       ...profile.flatMap((name) => ['--profile', name]),
       ...envFile.flatMap((file) => ['--env-file', file]),
     ];
+    this.envFiles = envFile.length > 0 ? envFile : [join(dirname(path), '.env')];
+    // A value in another encoding does no harm unless it is used.
+    for (const file of this.envFiles) checkEnvFile(file, /\uFFFD/g);
     this.project = { services: {}, ...this.readConfig(this.fileFlags, input) };
   }
 
@@ -123,13 +131,37 @@ export class ComposeFile {
     return this.paths.flatMap((path) => ['-f', path]);
   }
 
+  /** Compose then reads stdin as if it were the project's file. */
+  private get probeFlags(): string[] {
+    return ['--project-directory', dirname(this.paths[0]!), '-f', '-'];
+  }
+
+  private runConfig(fileFlags: readonly string[], input: Uint8Array | string, ...more: string[]) {
+    const args = ['compose', ...fileFlags, ...this.flags, 'config', '--format', 'json', ...more];
+    return this.runDocker(args, input);
+  }
+
+  /** Returns the paths of `env_file`. Compose lists them only if it fills in no variables. */
+  private findEnvFiles(fileFlags: readonly string[], input: Uint8Array | string): string[] {
+    const paths = listEnvFiles(this.runConfig(fileFlags, input, '--no-interpolate').stdout);
+    if (!paths.some((path) => path.includes('$'))) return paths;
+    const document = { name: 'probe', services: { probe: { image: 'probe' } }, 'x-paths': paths };
+    const { stdout } = this.runConfig(this.probeFlags, JSON.stringify(document));
+    return tryRead(() => JSON.parse(stdout)['x-paths']) ?? paths;
+  }
+
   private readConfig(fileFlags: readonly string[], input: Uint8Array | string) {
-    const args = ['compose', ...fileFlags, ...this.flags, 'config', '--format', 'json'];
-    const { status, stdout, stderr, error } = this.runDocker(args, input);
+    const { status, stdout, stderr, error } = this.runConfig(fileFlags, input);
+    if (status !== 0 || /\\(r|ufffd)/.test(stdout)) {
+      const isDamaged = status !== 0 || stdout.includes('\\ufffd');
+      for (const file of [...this.envFiles, ...this.findEnvFiles(fileFlags, input)])
+        checkEnvFile(file, isDamaged ? undefined : /\uFFFD/g);
+    }
     if (status !== 0) {
+      const [text] = this.paths.map((path) => decodeText(readRegularFile(path), path));
       const reason =
         this.runDocker(['compose', 'version']).status === 0
-          ? `Compose cannot read it: ${error?.message ?? stderr.trim()}`
+          ? `Compose cannot read it: ${error?.message ?? stderr.trim()}${hintAtNoBreakSpace(text!)}`
           : 'a Compose file needs "docker compose" on this machine: install Compose 2 or later';
       throw new MesozooError(
         'BAD_ARGUMENT',
@@ -166,8 +198,10 @@ export class ComposeFile {
       // The name comes back empty if the variable is not set.
       'x-entries': names.map((name) => [`\${${name}+${name}}`, `\${${name}-}`]),
     };
-    const flags = ['--project-directory', dirname(this.paths[0]!), '-f', '-'];
-    const { services, 'x-entries': entries } = this.readConfig(flags, JSON.stringify(document));
+    const { services, 'x-entries': entries } = this.readConfig(
+      this.probeFlags,
+      JSON.stringify(document),
+    );
     return {
       // Compose prints an empty list as null. Ours is empty if no secret or config of the project
       // comes from a variable.

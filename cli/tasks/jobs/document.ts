@@ -98,12 +98,16 @@ function parseYamlOrJson(text: string, source: string, remedy: string): unknown 
     return document.toJS({ maxAliasCount: ALIASES_MAX });
   } catch (cause) {
     const format = /\.json$/i.test(source) ? 'JSON' : 'YAML';
-    // Text that is copied from a web page has them, and they look like any other space.
-    const at = text.split('\n').findIndex((line) => /(^ *|[:-])\u00a0/.test(line));
-    const hint = at < 0 ? '' : `\nmesozoo: line ${at + 1} has a no-break space: type a plain one`;
+    const hint = hintAtNoBreakSpace(text);
     const reason = (cause as Error).message.trimEnd();
     throw badArgument(`${source} is not valid ${format}: ${reason}${hint}`, cause);
   }
+}
+
+/** Text that is copied from a web page has them, and they look like any other space. */
+export function hintAtNoBreakSpace(text: string): string {
+  const at = text.split('\n').findIndex((line) => /(^ *|[:-])\u00a0/.test(line));
+  return at < 0 ? '' : `\nmesozoo: line ${at + 1} has a no-break space: type a plain one`;
 }
 
 function countKeys(json: string): number {

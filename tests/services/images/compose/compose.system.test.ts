@@ -1,6 +1,6 @@
 /** Runs the same files under Compose and under mesozoo. MESOZOO_TEST_LONG=1 runs all cases. */
-import { readFileSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { listGuideSteps } from '../../../guide-steps.ts';
 import { isLong } from '../../../long-form.ts';
@@ -219,6 +219,24 @@ networks: { default: { ipam: { config: [{ subnet: 172.20.0.0/24 }] } } }`,
     expect(output).toContain('Run: docker compose -f prod.yaml -p other --profile site build web');
     expect(JSON.stringify(await host.request('service.list'))).not.toContain('other');
   });
+
+  test.each([
+    ['utf16le', '\uFEFFPW=hunter2\n', 'is UTF-16LE text'],
+    ['latin1', 'A=b\nPW=hunter2ü\n', 'is not UTF-8 text: line 2'],
+    ['utf8', 'A=b\rPW=hunter2\r', 'ends its lines with CR alone'],
+  ] as const)(
+    'is refused for an env_file in %s that Compose misreads',
+    async (encoding, text, cause) => {
+      const cwd = host.write(`env-${encoding}`, {
+        'compose.yaml': 'services: {web: {image: "app:1", env_file: "$STAGE.env"}}',
+        '.env': 'STAGE=prod',
+      });
+      writeFileSync(join(cwd, 'prod.env'), text, encoding);
+      const { output } = await host.run('mesozoo service plan compose.yaml'.split(' '), { cwd });
+      expect(output).toContain(`prod.env ${cause}`);
+      expect(output).not.toContain('hunter2');
+    },
+  );
 });
 
 // It stops the cluster, so it runs after the others.
