@@ -11,6 +11,8 @@ import { readCredentials } from '#runtime/auth/credentials.ts';
 import { readZooCfgFile } from '#supervisor/config/zoo-cfg-file.ts';
 import type { Platform } from './core/context.ts';
 import { ServiceFile } from './services/file/service-file.ts';
+import type { Option } from './slurm/getopt.ts';
+import { readExportFile } from './slurm/job-options.ts';
 import { MultiProgram } from './slurm/steps/multi-prog.ts';
 import { resolveSettings } from './spark/defaults.ts';
 import { readJob } from './tasks/jobs/job.ts';
@@ -238,6 +240,33 @@ test.each([
   const included = await run(['submit', '-d', '--include', path, '--', './run.sh']);
   expect(included.stderr).toContain(`warning: ./run.sh ${cause}`);
   expect((await run(['slurm', 'sbatch', path])).stderr).toMatch(new RegExp(`${cause}|DOS line`));
+});
+
+test.each([
+  ['A=1\nB=2\n', 'line ends do not separate variables'],
+  ['A=1\0\nB=2\0', 'entry 2 has no name'],
+  [Buffer.from('AB=1', 'utf16le'), 'entry 1 has no name'],
+])('--export-file refuses %j', (content, cause) => {
+  const option = { name: 'export-file', value: write('variables', content) } as Option;
+  expect(() => readExportFile(option)).toThrow(`${option.value}: ${cause}`);
+});
+
+test('--export-file keeps the line ends of a value', () => {
+  const value = write('variables', '\uFEFFA=grün\r\nB=2\0C=\0\n');
+  expect(readExportFile({ name: 'export-file', value } as Option)).toEqual([
+    ['A', 'grün\r\nB=2'],
+    ['C', ''],
+  ]);
+});
+
+test.each([
+  [Buffer.from('\uFEFFA=b\n', 'utf16le'), 'is UTF-16LE text'],
+  [Buffer.from('A=b\n', 'utf16le'), 'is not UTF-8 text: line 1 has a NUL'],
+  ['# a\rA=b\r', 'ends its lines with CR alone'],
+])('the .env %j of a Compose file is refused by name', async (content, cause) => {
+  const path = write('.env', content);
+  const { stderr } = await run(['service', 'plan', '--print', write('compose.yaml', '')]);
+  expect(stderr).toContain(`${path} ${cause}`);
 });
 
 test('sbatch needs text only in its directives', async () => {

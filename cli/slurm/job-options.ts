@@ -136,6 +136,23 @@ export function readOptionFile({ name, value }: Option): string {
   }
 }
 
+/** Returns the variables of `--export-file`. Throws BAD_ARGUMENT, which quotes no value. */
+export function readExportFile(option: Option): (readonly [name: string, value: string])[] {
+  const text = readOptionFile(option);
+  const refuse = (cause: string) =>
+    failUsage(
+      `Invalid --export-file specification: ${option.value}: ${cause}; write NAME=VALUE and a NUL for each variable, in UTF-8, as "env -0" does`,
+    );
+  // Slurm would take all lines for the value of the first variable.
+  if (!text.includes('\0') && /[\r\n]\s*(export )?\w+ *=/.test(text))
+    refuse('line ends do not separate variables');
+  const entries = text.split('\0').filter((entry) => entry.trim() !== '');
+  return entries.map((entry, index) => {
+    const [, name, value] = /^([^=\r\n]+)=(.*)$/s.exec(entry) ?? [];
+    return name === undefined ? refuse(`entry ${index + 1} has no name and "="`) : [name, value!];
+  });
+}
+
 /** Splits words with shell quoting but without expansion. `#` starts a comment. */
 function splitWords(text: string): string[] {
   const words: string[] = [];

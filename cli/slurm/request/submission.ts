@@ -11,7 +11,7 @@ import { type Allocation, computeAllocation } from '../allocation.ts';
 import { failUsage, requestTask, requireOwnCluster, type SlurmContext } from '../command.ts';
 import type { Options, Reader } from '../getopt.ts';
 import { DISPLAYED_OPTIONS } from '../job.ts';
-import { readOptionFile } from '../job-options.ts';
+import { readExportFile } from '../job-options.ts';
 import { toTaskName } from '../jobs.ts';
 import { buildLaunchFields, getPartition, type JobStart } from '../prologue.ts';
 import { readOwnLimits, selectPropagated } from '../resource-limits.ts';
@@ -181,9 +181,7 @@ function selectVariables(
     ...Object.entries(
       selectExported(omitParentVariables(env), options.get('export') ?? (file && 'NONE')),
     ),
-    ...[...(file ? readOptionFile(file) : '').matchAll(/([^=\0]+)=([^\0]*)/g)].map(
-      ([, name, value]) => [name!, value!] as const,
-    ),
+    ...(file ? readExportFile(file) : []),
   ];
   return Object.fromEntries(chosen.filter(([name]) => !PARENT_JOB_VARIABLES.test(name)));
 }
