@@ -21,6 +21,8 @@ import { NatsConnectionImpl, setTransportFactory } from 'nats/lib/nats-base-clie
 import type { MsgImpl } from 'nats/lib/nats-base-client/msg.js';
 import { ServerImpl } from 'nats/lib/nats-base-client/servers.js';
 import { NodeTransport } from 'nats/lib/src/node_transport.js';
+import { MesozooError } from '#protocol/core/errors.ts';
+import { parsePemFile } from '../net/tls/pem-file.ts';
 
 export {
   ErrorCode,
@@ -100,11 +102,20 @@ class SocketTransport extends NodeTransport {
     // The package has no listener while it reads the files, so a reset would end the process.
     this.socket.on('error', () => undefined);
     this.options = { ...this.options, tls: this.tlsOptions };
-    return super.startTLS().catch((error: Error) => {
+    return super.startTLS().catch((error: Error & { chainedError?: Error }) => {
+      if (error?.chainedError instanceof MesozooError) throw error.chainedError;
       // Of several servers, the package reports only the failure of the last one that it has tried.
       (this.options as Partial<SocketOptions>).onTlsError?.(error);
       throw error;
     });
+  }
+
+  /** Reads each of the files of `tls`. An application's own connection may have an encrypted key. */
+  override async loadFile(path: string) {
+    const bytes = await super.loadFile(path);
+    if (!bytes || (this.options as Partial<SocketOptions>).onData === undefined) return bytes;
+    const kind = path === this.tlsOptions?.keyFile ? 'key' : 'certificate';
+    return Buffer.from(parsePemFile(bytes, path, kind));
   }
 
   /** The package's own dial could not be abandoned. */

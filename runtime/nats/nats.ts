@@ -129,7 +129,7 @@ export async function connectWithRetries(
     } catch (cause) {
       // A server process may outlast a rejection, because NATS may be reloading or its login may be
       // renewed. So does a joined host (`signNonce`), of which each NATS server learns at its own
-      // time. A MesozooError here means that a key file cannot be used.
+      // time. A MesozooError here means that a key or PEM file cannot be used.
       const isRetried = options.retriesRejections || options.signNonce;
       if (cause instanceof MesozooError && !isRetried) throw cause;
       if (cause instanceof NatsError && cause.isAuthError()) {

@@ -111,4 +111,6 @@ test('MESOZOO_CA carries a bundle of several CAs', async () => {
   const caPem = await new CertificateAuthority('new', ['old']).certificate();
   expect(caPem.match(/BEGIN/g)).toHaveLength(2);
   expect(readCaFromEnv({ MESOZOO_CA: encodeCaData(caPem) })).toEqual({ caPem });
+  const commented = caPem.replaceAll('-----BEGIN', '# Issuer: CN=Example\n$&');
+  expect(encodeCaData(commented)).toBe(encodeCaData(caPem));
 });

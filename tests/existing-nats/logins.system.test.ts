@@ -1,6 +1,6 @@
 /** Each kind of login, for a server, the library and the Python module; and single connections. */
 import { execFile } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect as connectPlain } from 'nats';
@@ -100,6 +100,17 @@ test('errors name the missing TLS setting, and a reconnect reads a renewed certi
   createTls(directory, '');
   await node.start();
   await expect.poll(() => transport.isConnected(), PATIENT).toBe(true);
+});
+
+test('PEM files may be UTF-16, and an error names the one that is damaged', async () => {
+  const { settings, tls } = createTls(createDirectory(), 'verify: true');
+  const { host } = await startNode(settings);
+  for (const path of [tls.ca, tls.cert])
+    writeFileSync(path, `\uFEFF${readFileSync(path)}`.replaceAll('\n', '\r\n'), 'utf16le');
+  await (await connect({ nats: host, tls })).close();
+  await expect(connect({ nats: host, tls: { ...tls, key: tls.ca } })).rejects.toThrow(
+    `${tls.ca} has no unencrypted private key in PEM`,
+  );
 });
 
 test('a server outlasts an expired JWT and an empty file, until the file is renewed', async () => {

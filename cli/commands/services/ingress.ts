@@ -9,7 +9,7 @@ import type {
   IngressHostView,
   IngressView,
 } from '#protocol/services/ingress.ts';
-import { decodePem } from '#runtime/basics/user-text.ts';
+import { parsePemFile } from '#runtime/net/tls/pem-file.ts';
 import { parseCount } from '../../core/arguments.ts';
 import { readInputSync } from '../../core/bounded-input.ts';
 import type { Context } from '../../core/context.ts';
@@ -73,7 +73,7 @@ function toChange(hosts: string[], options: IngressOptions): IngressChange {
 function readRoot(path: string): string {
   try {
     const limit = { bytesMax: limits.submissionBytes, remedy: 'name one root certificate' };
-    return decodePem(readInputSync(path, limit), path).trim();
+    return parsePemFile(readInputSync(path, limit), path, 'certificate').trim();
   } catch (cause) {
     const message = `--ca-root: ${(cause as Error).message}`;
     throw new MesozooError('BAD_ARGUMENT', message, { cause });

@@ -10,7 +10,9 @@ import { MesozooError } from '#protocol/core/errors.ts';
 
 /** Returns the concatenated DER certificates of a PEM bundle in base64. */
 export function encodeCaData(pem: string): string {
-  const parts = pem.split(/-----[A-Z ]+-----/).map((part) => Buffer.from(part, 'base64'));
+  // Bundles have comments between their certificates.
+  const bodies = pem.match(/(?<=-----BEGIN [A-Z ]*CERTIFICATE-----)[^-]+/g) ?? [];
+  const parts = bodies.map((body) => Buffer.from(body, 'base64'));
   return Buffer.concat(parts).toString('base64');
 }
 

@@ -3,6 +3,7 @@ import { generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypt
 import { readFileSync, statSync } from 'node:fs';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { tryRead } from '../../basics/try-read.ts';
+import { decodePem } from '../../basics/user-text.ts';
 
 const DAY_MS = 86_400_000;
 const DEFAULT_DAYS = 90;
@@ -48,7 +49,7 @@ export function generateHttpsKey(): { readonly publicKey: KeyObject; readonly pe
 
 /** Returns the first certificate in a PEM file, or undefined if that is missing or damaged. */
 export function readCertificate(path: string): X509Certificate | undefined {
-  return tryRead(() => new X509Certificate(readFileSync(path)));
+  return tryRead(() => new X509Certificate(decodePem(readFileSync(path), path)));
 }
 
 /**

@@ -68,6 +68,14 @@ describe('the keys of the secure port', () => {
     expect(options({ trustStore }).ca).toEqual(ca);
   });
 
+  it('may be saved as UTF-16', () => {
+    const save = (path: string) =>
+      createFile('utf16.pem', Buffer.from(`\uFEFF${readFileSync(path)}`, 'utf16le'));
+    expect(options({ keyStore: store(save(keys.keyAndCertificate)) })).toEqual(options());
+    expect(options({ trustStore: store(save(authority)) }).ca).toHaveLength(1);
+    expect(options({ revocationsPath: save(revocations()) }).crl).toHaveLength(1);
+  });
+
   it('trust a store of any size', () => {
     const bundle = createFile('bundle.pem', readFileSync(authority, 'utf8').repeat(1500));
     const trustStore = store(createPkcs12TrustStore(directory, bundle), storePassword);

@@ -10,7 +10,7 @@ import type {
   StoreSettings,
 } from '#actors/coord/api/zookeeper/config/settings.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { decodeSecret } from '../../basics/user-text.ts';
+import { decodePem, decodeSecret } from '../../basics/user-text.ts';
 import { toOpenSslCipher } from './cipher-suites.ts';
 import { LegacyEncryptionError, readPkcs12Certificates } from './pkcs12-certificates.ts';
 
@@ -64,7 +64,8 @@ const javaMagics: readonly number[] = [0xfeedfeed, 0xcececece];
 function readStore(key: StoreKey, settings: StoreSettings): Store {
   const bytes = readFile(`${key}.location`, settings.path);
   const password = readPassword(key, settings);
-  if (bytes.includes(PEM_BEGIN)) return { kind: 'pem', bytes, password };
+  if (bytes.includes(PEM_BEGIN) || bytes.includes(Buffer.from(PEM_BEGIN, 'utf16le')))
+    return { kind: 'pem', bytes: Buffer.from(decodePem(bytes, settings.path)), password };
   if (bytes.length >= 4 && javaMagics.includes(bytes.readUInt32BE(0))) {
     const converted = settings.path.replace(/(\.\w+)?$/, '.p12');
     throw configError(
@@ -144,9 +145,9 @@ function loadRevocationLists(path: string | undefined): SecureContextOptions {
   if (path === undefined) return {};
   const key = 'ssl.crl.location';
   const crl =
-    readFile(key, path)
-      .toString()
-      .match(/-----BEGIN X509 CRL-----.*?-----END X509 CRL-----/gs) ?? [];
+    decodePem(readFile(key, path), path).match(
+      /-----BEGIN X509 CRL-----.*?-----END X509 CRL-----/gs,
+    ) ?? [];
   if (crl.length === 0)
     throw configError(key, `there is no certificate revocation list (X509 CRL) in ${path}`);
   for (const each of crl)
