@@ -46,6 +46,10 @@ function createTls(directory: string, settings: string) {
   };
 }
 
+function saveAsPowerShell(path: string): void {
+  writeFileSync(path, `\uFEFF${readFileSync(path)}`.replaceAll('\n', '\r\n'), 'utf16le');
+}
+
 const kinds: Record<string, (directory: string) => [settings: string, login: NatsLogin]> = {
   'a password': () => [
     'authorization { user: jobs, password: "a,b@c:%/" }',
@@ -61,6 +65,11 @@ const kinds: Record<string, (directory: string) => [settings: string, login: Nat
     const [{ settings, writeCreds }, creds] = [createOperatorMode(), join(directory, 'creds')];
     writeCreds(creds);
     return [settings, { creds }];
+  },
+  'a .creds file from PowerShell': (directory) => {
+    const [settings, login] = kinds['a .creds file']!(directory);
+    saveAsPowerShell(login.creds!);
+    return [settings, login];
   },
   'a certificate and TLS first': (directory) => {
     const { settings, tls } = createTls(directory, 'verify: true, handshake_first: true');
@@ -105,8 +114,7 @@ test('errors name the missing TLS setting, and a reconnect reads a renewed certi
 test('PEM files may be UTF-16, and an error names the one that is damaged', async () => {
   const { settings, tls } = createTls(createDirectory(), 'verify: true');
   const { host } = await startNode(settings);
-  for (const path of [tls.ca, tls.cert])
-    writeFileSync(path, `\uFEFF${readFileSync(path)}`.replaceAll('\n', '\r\n'), 'utf16le');
+  for (const path of [tls.ca, tls.cert]) saveAsPowerShell(path);
   await (await connect({ nats: host, tls })).close();
   await expect(connect({ nats: host, tls: { ...tls, key: tls.ca } })).rejects.toThrow(
     `${tls.ca} has no unencrypted private key in PEM`,

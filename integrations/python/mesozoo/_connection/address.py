@@ -5,6 +5,7 @@ default data directory, and loopback. tests/client/alike/ checks that the client
 """
 
 import base64
+import codecs
 import logging
 import os
 import re
@@ -19,6 +20,7 @@ from .._errors import refuse_argument
 from .contexts import choose_context, find_local_cluster
 
 DEFAULT_URL = "nats://127.0.0.1:4222"
+_KEY_PARTS = {"seed": r"\b(SU[A-Z2-7]{56})\b", "JWT": r"BEGIN NATS USER JWT-+\s+(\S+)"}
 _SERVER = re.compile(
     r"(?:(nats|tls|wss?)://)?(?:(.*)@)?((?:\[[0-9a-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?)/?", re.I
 )
@@ -37,9 +39,13 @@ class Tls:
 
     def create_context(self) -> ssl.SSLContext:
         """Reads the files. Raises OSError."""
-        context = ssl.create_default_context(cafile=self.ca, cadata=self.ca_data)
-        if self.cert:
-            context.load_cert_chain(self.cert, self.key)
+        try:
+            context = ssl.create_default_context(cafile=self.ca, cadata=self.ca_data)
+            if self.cert:
+                context.load_cert_chain(self.cert, self.key)
+        except ssl.SSLError as error:
+            paths = ", ".join(dict.fromkeys(filter(None, [self.ca, self.cert, self.key])))
+            raise OSError(f"expected PEM in UTF-8 in {paths or 'the CA'}: {error}") from error
         return context
 
 
@@ -157,7 +163,21 @@ def _read_key_files(creds: str | None, nkey: str | None) -> dict[str, Any]:
         return {"user_credentials": creds}
     if not nkey:
         return {}
-    # nats-py would take a comment for part of the seed.
-    if not (seed := re.search(r"\bSU[A-Z2-7]{56}\b", Path(nkey).read_text())):
-        raise refuse_argument("nkey", f"{nkey} has no user's seed")
-    return {"nkeys_seed_str": seed[0]}
+    try:
+        return {"nkeys_seed_str": read_key_file(nkey, "seed")}
+    except OSError as error:
+        raise refuse_argument("nkey", str(error)) from None
+
+
+def read_key_file(path: str, part: str) -> str:
+    """Returns the "seed" or "JWT" of an nkey or `.creds` file. Raises OSError.
+
+    nats-py takes a CR or a comment for part of either, and never returns from a file without a JWT.
+    """
+    content = Path(path).read_bytes()
+    is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    # Both parts are ASCII, and the rest of the file is not used.
+    text = content.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
+    if not (found := re.search(_KEY_PARTS[part], text)):
+        raise OSError(f"{path} has no user's {part}")
+    return found[1]

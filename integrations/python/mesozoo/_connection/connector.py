@@ -19,7 +19,7 @@ import nats.errors
 from nats.aio.client import Client
 
 from .._errors import MesozooError, refuse_argument
-from .address import Address, Tls
+from .address import Address, Tls, read_key_file
 from .local_login import LocalLogin, get_owner
 
 _CREDENTIALS = ("user", "password", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str")
@@ -51,6 +51,16 @@ class _Connection(Client):
     @property
     def ssl_context(self) -> ssl.SSLContext:
         return self.options.get("tls") or self.tls.create_context()
+
+    def _read_creds_user_jwt(self, creds: Any) -> bytearray:
+        if not isinstance(creds, str):
+            return super()._read_creds_user_jwt(creds)
+        return bytearray(read_key_file(creds, "JWT"), "utf-8")
+
+    def _read_creds_user_nkey(self, creds: Any) -> bytearray:
+        if not isinstance(creds, str):
+            return super()._read_creds_user_nkey(creds)
+        return bytearray(read_key_file(creds, "seed"), "utf-8")
 
     async def _process_info(self, info: dict[str, Any], initial_connection: bool = False) -> None:
         # An account's lower limit arrives after the login, and nats-py ignores it.
