@@ -109,6 +109,7 @@ test('only the passphrase opens the secrets', async () => {
   };
   expect(open('the right passphrase\n')).toEqual(data.loadSecrets());
   expect(() => open('the wrong passphrase')).toThrow('does not decrypt');
+  expect(open('the\u00a0right passphrase')).toEqual(data.loadSecrets());
   expect(open(Buffer.from('\uFEFFthe right passphrase \r\n', 'utf16le'))).toEqual(
     data.loadSecrets(),
   );

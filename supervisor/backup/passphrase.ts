@@ -22,7 +22,8 @@ export function readPassphrase(path: string): string {
 }
 
 function decodePassphrase(bytes: Buffer, path: string): string {
-  const passphrase = decodeText(bytes, path, /\n.*/gs).split('\n')[0]!.trim().normalize();
+  // NFKC makes a copied no-break space the one that is typed.
+  const passphrase = decodeText(bytes, path, /\n.*/gs).split('\n')[0]!.trim().normalize('NFKC');
   if (passphrase.length >= PASSPHRASE_LENGTH_MIN) return passphrase;
   throw new MesozooError(
     'BAD_ARGUMENT',
