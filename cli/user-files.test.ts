@@ -15,6 +15,7 @@ import type { Option } from './slurm/getopt.ts';
 import { readExportFile } from './slurm/job-options.ts';
 import { MultiProgram } from './slurm/steps/multi-prog.ts';
 import { resolveSettings } from './spark/defaults.ts';
+import { readLines } from './tasks/arrays/arguments.ts';
 import { readJob } from './tasks/jobs/job.ts';
 import { explainScript } from './tasks/options/script-check.ts';
 import { FakeCluster } from './testing/fake-cluster.ts';
@@ -135,6 +136,10 @@ test('zoo.cfg may have comments in ISO 8859-1, and a new one no misspelled key',
   expect(() => assertUsableFiles({ zooCfg } as never, { zooCfg })).not.toThrow();
 });
 
+test('a list that is joined from several files loses all their marks', () => {
+  expect(readLines(write('list', '\uFEFFa\r\n\uFEFFb\r\n'))).toEqual(['a', 'b']);
+});
+
 test('a JSON file may not have a key twice', () => {
   const tasks = '"tasks": [{"name": "a", "command": "\\\\\\":"}]';
   expect(readJob(write('job.json', `{${tasks}}`)).tasks).toHaveLength(1);
@@ -185,6 +190,7 @@ test.each([
   ['resources: {mem: lots}', 'resources.mem: Expected a size'],
   ['resources: {cpus: "1"}', 'without quotes'],
   ['output: {stdout: ~/a.log}', 'output.stdout: "~" is not expanded'],
+  ['output: {stderr: $HOME/a.log}', 'nor is $HOME'],
   ['timeoutseconds: 1', 'Did you mean "timeoutSeconds"?'],
   ['output: {stdot: a}', 'Did you mean "stdout"?'],
 ])('a job file refuses %s', (fields, message) => {
@@ -244,8 +250,8 @@ test.each([
 
 test.each([
   ['A=1\nB=2\n', 'line ends do not separate variables'],
-  ['A=1\0\nB=2\0', 'entry 2 has no name'],
-  [Buffer.from('AB=1', 'utf16le'), 'entry 1 has no name'],
+  ['A=1\0\nB=2\0', 'entry 2 does not begin with NAME='],
+  [Buffer.from('AB=1', 'utf16le'), 'entry 1 does not begin with NAME='],
 ])('--export-file refuses %j', (content, cause) => {
   const option = { name: 'export-file', value: write('variables', content) } as Option;
   expect(() => readExportFile(option)).toThrow(`${option.value}: ${cause}`);

@@ -148,8 +148,10 @@ export function readExportFile(option: Option): (readonly [name: string, value: 
     refuse('line ends do not separate variables');
   const entries = text.split('\0').filter((entry) => entry.trim() !== '');
   return entries.map((entry, index) => {
-    const [, name, value] = /^([^=\r\n]+)=(.*)$/s.exec(entry) ?? [];
-    return name === undefined ? refuse(`entry ${index + 1} has no name and "="`) : [name, value!];
+    const [, name, value] = /^([^=\s\p{Cc}]+)=(.*)$/su.exec(entry) ?? [];
+    return name === undefined
+      ? refuse(`entry ${index + 1} does not begin with NAME=`)
+      : [name, value!];
   });
 }
 

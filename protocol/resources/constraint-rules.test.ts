@@ -9,6 +9,7 @@ test.each([
   ...['rack in (r1,r2)', 'rack notin (r1)', 'rack=r1,zone=a', 'rack=r1,!ssd', 'ssd,gpu'],
   ...['ssd&gpu', 'rack=r1|r2', 'rack=r1 or r2', 'host=web*', 'host!=n[1-3]', 'rack="r1"'],
   ...['rack:r1', 'rack:uniq', 'Host=a', 'hosts!=a', 'agentid=a', 'node.hostname!=a'],
+  ...['rack!=“r1”', 'rack!=r1，r2', 'rack!=r1\u200b', 'rack!=$RACK', 'rack!=^r1'],
 ])('%j is refused as an option, in a form and in a request', (text) => {
   expect(parseRule(text)).toBeUndefined();
   expect(parseRules(text)).toBeUndefined();

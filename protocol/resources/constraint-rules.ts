@@ -14,9 +14,10 @@ const KEYWORD = /^(in|notin|and|or|not)$/i;
 const NEAR_MISS = /^(hosts?|(.*[./])?host[-_]?names?|agent[-_]?ids?)$/i;
 /**
  * What other syntaxes mean by these characters is not what a comparison would do with them: a second
- * rule, an alternative, a wildcard, a host list or quotes. A pattern can match them.
+ * rule, an alternative, a wildcard, a host list, a variable or quotes, also in the forms of copied text.
+ * A pattern can match them.
  */
-const FOREIGN_SYNTAX = /^[(~]|[=<>!|&;*?[\]{}"'\p{Cc}]| (and|or) /iu;
+const FOREIGN_SYNTAX = /^[(~^$]|[=<>!|&;*?[\]{}"'‘’“”„，、\p{Cc}\p{Cf}]| (and|or) /iu;
 
 /** Returns the constraints that must all hold, or undefined if the text is no rule. */
 export function parseRule(text: string): Constraint[] | undefined {

@@ -14,7 +14,9 @@ export const COMMENT_LINES = /^[ \t]*#.*/gm;
  * names `source` and quotes nothing.
  */
 export function decodeText(bytes: Uint8Array, source: string, unchecked?: RegExp): string {
-  return decodeOrRefuse(bytes, source, unchecked, 'save it as UTF-8').replace(/\r\n?/g, '\n');
+  const text = decodeOrRefuse(bytes, source, unchecked, 'save it as UTF-8');
+  // `cat` leaves the marks of the files that it joins.
+  return text.replace(/\r\n?/g, '\n').replaceAll('\n\uFEFF', '\n');
 }
 
 /**

@@ -74,3 +74,24 @@ test('submit prints why it refuses an option for arrays', async () => {
     stderr: 'mesozoo: --max-fails requires --array, --each or :::\n',
   });
 });
+
+test.each([
+  'echo :::: list',
+  'echo ::: a :::+ b',
+  'echo {1} ::: a',
+  'cp {} out/{1/.}.txt ::: a',
+  'echo {#} ::: a',
+  'train --gpu={%} ::: a',
+])('%s is refused, because only GNU parallel knows it', (line) => {
+  expect(() => extractArray(line.split(' '), {})).toThrow('is not supported');
+});
+
+test.each([
+  'parallel echo {#} :::: list',
+  'echo {1}',
+  'echo ${1} ${#} ::: a',
+  'grep -P [a-z]{1}\\d{1}a{2} ::: a',
+  'format {0}-{1} ::: a',
+])('%s is accepted', (line) => {
+  expect(() => extractArray(line.split(' '), {})).not.toThrow();
+});

@@ -77,6 +77,7 @@ export function extractArray(
     ...(atOnce !== undefined && { atOnce }),
     ...(maxFails !== undefined && { maxFails }),
   };
+  refuseParallelSyntax(words, command, values !== undefined);
   if (values === undefined) return { words, ...(array && { array: { ...array, ...limit } }) };
   if (values.length === 0)
     throw new InvalidArgumentError('::: must be followed by one value or more');
@@ -87,6 +88,25 @@ export function extractArray(
     words: usesValue ? command : appendPlaceholder(command),
     array: { values: [...values], ...limit },
   };
+}
+
+/** GNU parallel has more separators and placeholders than we do. They would reach the command as text. */
+function refuseParallelSyntax(
+  words: readonly string[],
+  command: readonly string[],
+  hasValues: boolean,
+): void {
+  const line = command.join(' ');
+  if (/\bparallel\b/.test(line)) return;
+  const separator = words.find((word) => /^(::::\+?|:::\+)$/.test(word));
+  if (separator !== undefined)
+    throw new InvalidArgumentError(`${separator} is not supported: use --each FILE, or one :::`);
+  // In `${1}`, `[a-z]{1}`, `\d{1}` and `{0} {1}`, the braces belong to another language.
+  const [placeholder] = /(?<![$\])]|\\\w|\{0\}.*)\{([#%]|1[./]{0,2})\}/.exec(line) ?? [];
+  if (hasValues && placeholder !== undefined)
+    throw new InvalidArgumentError(
+      `${placeholder} is not supported: write {} for the value, or $MESOZOO_INDEX for its number`,
+    );
 }
 
 function appendPlaceholder(command: readonly string[]): readonly string[] {

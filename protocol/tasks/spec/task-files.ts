@@ -10,10 +10,10 @@ import { limits } from '../../core/limits.ts';
 import { isPattern, PATTERNS_EXPECTED } from './file-patterns.ts';
 import type { OutputFiles } from './task-info.ts';
 
-/** A directory named `~` is never wanted, and is dangerous to remove. */
+/** A directory named `~` or `$HOME` is never wanted, and is dangerous to remove. */
 const withoutTilde = [
-  (path: string) => !/^~[\w.-]*\//.test(path),
-  '"~" is not expanded here: write the whole path',
+  (path: string) => !/^(~[\w.-]*|\$HOME|\$\{HOME\})\//.test(path),
+  '"~" is not expanded here, nor is $HOME: write the whole path',
 ] as const;
 
 const filePattern = z

@@ -4,11 +4,12 @@ import { findScript } from '#protocol/core/shell-script.ts';
 /** How many words before an argument are searched for its program. */
 export const LOOK_BACK_WORDS = 16;
 
-const INTERPRETER = String.raw`(^|[ /])((ba|da|a|k|z|fi|t?c)?sh|python[\d.]*|perl|ruby|node|php|lua|R|Rscript|julia)( -\S*)*`;
+const INTERPRETER = String.raw`(^|[ /])((ba|da|a|k|z|fi|t?c)?sh|python[\d.]*|perl|ruby|node|php|lua|R|Rscript|julia)( -[WXIr] [^- ]\S*| -\S*)*`;
 /** These take the code from an option, or as their first operand. */
 const BEFORE_CODE = [
   `${INTERPRETER} (-[A-Za-z]*[ceE]|--eval)`,
   String.raw`(^|[ /])(su|runuser|flock|script|psql)( \S+)* (-l?c|--command)`,
+  String.raw`(^|[ /])(node( -\S*)* (-p|--print)|php( -\S*)* -r)`,
   String.raw`(^|[ /])[gm]?awk( -[Fv] ?\S+)*`,
 ].map((source) => new RegExp(`${source}$`));
 const BEFORE_INPUT = new RegExp(`${INTERPRETER}$`);

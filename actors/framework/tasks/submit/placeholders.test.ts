@@ -70,6 +70,8 @@ test.each<[Command, string, RegExp]>([
   [{ argv: ['sshpass', '-e', '/usr/bin/ssh', 'host', 'wc', '{}'] }, 'a;b', /part of code/],
   [{ command: 'seq 2 | xargs -n1 sh -c "echo {}"' }, 'a;b', /part of code/],
   [{ argv: ['python3', '-c', 'open("{}")'] }, 'a"b', /part of code/],
+  [{ argv: ['python3', '-W', 'ignore', '-c', 'open("{}")'] }, 'a"b', /part of code/],
+  [{ argv: ['node', '-p', '"{}"'] }, 'a"b', /part of code/],
   [{ argv: ['awk', '-F,', '/{}/'] }, 'a"b', /part of code/],
 ])('%j with the value %j is refused', (command, value, reason) => {
   expect(() => prepare(command, value)).toThrow(reason);
