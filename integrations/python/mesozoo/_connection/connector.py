@@ -54,7 +54,7 @@ class _Connection(Client):
 
     def _read_creds_user_jwt(self, creds: Any) -> bytearray:
         if not isinstance(creds, str):
-            return super()._read_creds_user_jwt(creds)
+            return bytearray(super()._read_creds_user_jwt(creds))
         return bytearray(read_key_file(creds, "JWT"), "utf-8")
 
     def _read_creds_user_nkey(self, creds: Any) -> bytearray:
