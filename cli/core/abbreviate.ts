@@ -1,5 +1,6 @@
 /** Rewrites the ids in a master's message as task numbers and agent names, which it looks up over NATS. */
 
+import { ignoreFailure } from '#protocol/core/errors.ts';
 import {
   type KnownTasks,
   listTaskIds,
@@ -7,14 +8,14 @@ import {
   replaceTaskIds,
 } from '#protocol/tasks/text/abbreviate.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { orUndefined } from './cluster-status.ts';
 
 /** The lookup is cosmetic, so it must not delay the message for long. */
 const LOOKUP = { deadlineMs: 1_000, retryTimeoutMs: 0 };
 
 /** Looks up the tasks that the text names. */
 export function lookUpTasks(connection: Connection, text: string): Promise<KnownTasks> {
-  const lookUp = (taskId: string) => orUndefined(connection.call('task.get', { taskId }, LOOKUP));
+  const lookUp = (taskId: string) =>
+    connection.call('task.get', { taskId }, LOOKUP).catch(ignoreFailure);
   return Promise.all(listTaskIds(text).map(lookUp));
 }
 

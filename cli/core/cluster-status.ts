@@ -6,7 +6,7 @@
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import { assessHealth, type CoordReport, type Health } from '#protocol/cluster/health.ts';
 import { isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreFailure } from '#protocol/core/errors.ts';
 import type { ServiceSummary } from '#protocol/services/service-views.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
@@ -39,12 +39,15 @@ export interface Status {
   readonly coordsRespond: boolean;
 }
 
-/** Reads what is available. Parts that get no answer are undefined or empty. */
+/**
+ * Reads what is available, also while the coords have no quorum or no master leads. Parts that get
+ * no answer are undefined or empty.
+ */
 export async function readStatus(connection: Connection, options: RequestOptions): Promise<Status> {
   const [state, metrics, masters] = await Promise.all([
-    orUndefined(connection.call('cluster.state', {}, options)),
-    orUndefined(connection.call('metrics.get', {}, options)),
-    orUndefined(readMasters(connection, options)),
+    connection.call('cluster.state', {}, options).catch(ignoreFailure),
+    connection.call('metrics.get', {}, options).catch(ignoreFailure),
+    readMasters(connection, options).catch(ignoreFailure),
   ]);
   return { state, metrics, masters: masters ?? [], coordsRespond: masters !== undefined };
 }
@@ -65,7 +68,7 @@ export async function readHealth(
   const [status, coords, listing] = await Promise.all([
     readStatus(connection, options),
     queryCoords(connection, timeoutMs),
-    orUndefined(connection.call('service.list', {}, options)),
+    connection.call('service.list', {}, options).catch(ignoreFailure),
   ]);
   // NATS spreads reads over all connected coords, including one that is frozen and never answers.
   // So our read can time out although there is a quorum, and a serving leader counts as proof too.
@@ -91,7 +94,9 @@ export async function readMasters(
   const masters = await Promise.all(
     candidates.map(async (name): Promise<MasterEntry | undefined> => {
       const znode = `${treePaths.masters}/${name}`;
-      const reply = await orUndefined(connection.call('znode.get', { path: znode }, options));
+      const reply = await connection
+        .call('znode.get', { path: znode }, options)
+        .catch(ignoreFailure);
       // The master's session has ended since the listing, which deletes its znode, or the read has
       // got no answer.
       if (reply === undefined) return undefined;
@@ -101,19 +106,6 @@ export async function readMasters(
     }),
   );
   return masters.filter((master) => master !== undefined);
-}
-
-/**
- * Resolves with undefined if the request fails, for example while the coords have no quorum or no
- * master leads. The status must show the remaining parts during such an outage.
- */
-export async function orUndefined<Value>(reply: Promise<Value>): Promise<Value | undefined> {
-  try {
-    return await reply;
-  } catch (error) {
-    if (error instanceof MesozooError) return undefined;
-    throw error;
-  }
 }
 
 type Processes = Pick<AssessedStatus, 'masters' | 'coords' | 'state'>;

@@ -1,6 +1,6 @@
 /** Stops, restarts and removes services by name, by file or by application. Each returns the exit code. */
 import { randomUUID } from 'node:crypto';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreCodes, MesozooError } from '#protocol/core/errors.ts';
 import { sortByDependencies } from '#protocol/services/dependency-order.ts';
 import type { ServiceChangeReply, ServiceSummary } from '#protocol/services/service-views.ts';
 import type { Context } from '../core/context.ts';
@@ -140,7 +140,7 @@ async function stopInOrder(
 async function requestStop(context: Context, name: string, state: ShutdownState) {
   if (state === 'stopping') await send(context, 'service.stop', { name });
   else
-    await send(context, 'service.remove', { name }, { idempotent: true }).catch((error) => {
-      if (!(error instanceof MesozooError && error.code === 'NO_SERVICE')) throw error;
-    });
+    await send(context, 'service.remove', { name }, { idempotent: true }).catch(
+      ignoreCodes('NO_SERVICE'),
+    );
 }

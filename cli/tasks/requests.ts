@@ -1,6 +1,6 @@
 /** Submits tasks and waits for them, across the failover of a master. */
 
-import { isTransient, MesozooError } from '#protocol/core/errors.ts';
+import { ignoreCodes, isTransient, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
@@ -74,11 +74,7 @@ export async function killUnlessEnded(
   taskId: string,
   options: { readonly graceSeconds?: number } = {},
 ): Promise<void> {
-  try {
-    await call('task.kill', { ...options, taskId });
-  } catch (error) {
-    if ((error as MesozooError).code !== 'TASK_ENDED') throw error;
-  }
+  await call('task.kill', { ...options, taskId }).catch(ignoreCodes('TASK_ENDED'));
 }
 
 interface WaitOptions {

@@ -1,9 +1,10 @@
 /** Reads one sample of the cluster: all data that a frame of `mesozoo top` shows. */
 
+import { ignoreFailure } from '#protocol/core/errors.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { orUndefined, readStatus, type Status } from '../core/cluster-status.ts';
+import { readStatus, type Status } from '../core/cluster-status.ts';
 
 export const taskFilters = {
   'waiting and running': 'live',
@@ -37,7 +38,7 @@ export async function readSample(connection: Connection, query: TaskQuery): Prom
   const { clock, transport } = connection.ports;
   const [status, tasks] = await Promise.all([
     readStatus(connection, options),
-    orUndefined(readTasks(connection, query)),
+    readTasks(connection, query).catch(ignoreFailure),
   ]);
   return {
     ...status,

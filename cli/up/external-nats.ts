@@ -4,7 +4,7 @@
  */
 
 import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreCodes, MesozooError } from '#protocol/core/errors.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import {
   formatIdentity,
@@ -179,11 +179,6 @@ function saveSecrets(data: DataDirectory): void {
   data.loadSecrets();
 }
 
-async function inspectIfAccepted(address: NatsAddress): Promise<NatsReport | undefined> {
-  try {
-    return await inspectNats(address, DEFAULT_CLUSTER);
-  } catch (error) {
-    if (error instanceof MesozooError && error.code === 'AUTH_FAILED') return undefined;
-    throw error;
-  }
+function inspectIfAccepted(address: NatsAddress): Promise<NatsReport | undefined> {
+  return inspectNats(address, DEFAULT_CLUSTER).catch(ignoreCodes('AUTH_FAILED'));
 }

@@ -430,6 +430,18 @@ export function isTransient(error: unknown): boolean {
   return error instanceof MesozooError && 'transient' in errorCatalogue[error.code];
 }
 
+/** For `catch`: turns a MesozooError into undefined, and rethrows any other error. */
+export function ignoreFailure(error: unknown): undefined {
+  if (!(error instanceof MesozooError)) throw error;
+}
+
+/** Like `ignoreFailure`, but only for these codes. */
+export function ignoreCodes(...codes: readonly ErrorCode[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof MesozooError) || !codes.includes(error.code)) throw error;
+  };
+}
+
 /** Returns the error with which a call fails after one of its attempts had an unknown outcome. */
 export function toIndefinite(cause: unknown, idempotencyKey?: string): MesozooError {
   if (!(cause instanceof MesozooError))

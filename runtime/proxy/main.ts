@@ -7,7 +7,7 @@ import { existsSync, rmSync } from 'node:fs';
 import { rename, rm, writeFile } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { mergeCatalogs, type ProxyStatus } from '#actors/ports/service-proxy.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreFailure } from '#protocol/core/errors.ts';
 import { assertMessageFormat } from '#protocol/core/formats.ts';
 import type { CatalogEntry } from '#protocol/services/catalog.ts';
 import { isHostStopping } from '../basics/host-state.ts';
@@ -194,10 +194,5 @@ process.stderr.on('error', () => undefined);
 process.umask(0o077);
 reduceMajorGcFrequency();
 tuneForShortLivedObjects();
-lockDirectory('.').then(
-  () => new ProxyProcess().start(),
-  (error) => {
-    // With a MesozooError, another agent's proxy was faster.
-    if (!(error instanceof MesozooError)) throw error;
-  },
-);
+// With a MesozooError, another agent's proxy was faster.
+lockDirectory('.').then(() => new ProxyProcess().start(), ignoreFailure);

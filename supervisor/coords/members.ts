@@ -3,7 +3,7 @@
 import { CoordStatusCollector } from '#actors/shared/coord-status.ts';
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import { type CoordReport, findQuorumProblems } from '#protocol/cluster/health.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreFailure } from '#protocol/core/errors.ts';
 import { GUESSED_SERVER_PREFIX } from '#protocol/znodes/operations.ts';
 import { CONFIG_PATH } from '#protocol/znodes/paths.ts';
 import type { ZnodeReplies } from '#protocol/znodes/znode-api.ts';
@@ -110,10 +110,7 @@ export async function fetchCoordStatuses(
     fetchConfiguration(connection),
     connection
       .call('cluster.state', {}, { retryTimeoutMs: timeoutMs, deadlineMs: timeoutMs })
-      .catch((error: unknown) => {
-        if (error instanceof MesozooError) return undefined;
-        throw error;
-      }),
+      .catch(ignoreFailure),
   ]);
   return {
     coords: mergeCoordStatuses(configured, state?.coords),

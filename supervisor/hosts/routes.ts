@@ -10,7 +10,7 @@
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Transport } from '#actors/ports/actor.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreFailure } from '#protocol/core/errors.ts';
 import { createLogger } from '#runtime/basics/log.ts';
 import { connectTransport } from '#runtime/nats/nats.ts';
 import { createNkeyAuthenticator } from '#runtime/net/tls/host-key.ts';
@@ -104,9 +104,7 @@ export class RouteManager {
         log: createLogger({ level: 'silent', fields: {} }),
         onClosed: () => undefined,
         firstConnectTimeoutMs: CONNECT_MS,
-      }).catch((error: unknown) => {
-        if (!(error instanceof MesozooError)) throw error;
-      });
+      }).catch(ignoreFailure);
       // The host is down or still starting. We close its routes only when a connection is lost.
       if (connected === undefined) {
         await pause(CONNECT_MS);

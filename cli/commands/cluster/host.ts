@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { HostReplies, HostView } from '#protocol/cluster/host-api.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreFailure, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { CallRequest } from '#protocol/nats/calls.ts';
 import type { RequestOptions } from '#runtime/nats/client-connection.ts';
@@ -162,10 +162,7 @@ async function printHosts(context: Context): Promise<number> {
 
 /** The hosts are listed also if the configuration cannot be read. */
 async function listObservers({ connection }: Context): Promise<number[]> {
-  const members = await fetchConfiguration(connection).catch((error: unknown) => {
-    if (error instanceof MesozooError) return [];
-    throw error;
-  });
+  const members = (await fetchConfiguration(connection).catch(ignoreFailure)) ?? [];
   return members.filter(({ votes }) => !votes).map(({ number }) => number);
 }
 

@@ -6,6 +6,7 @@ import { deriveAgentState, formatAgentReason } from '#protocol/cluster/agent-api
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import { type CoordReport, formatHealth, listSilentCoords } from '#protocol/cluster/health.ts';
 import { formatProblem, groupByCause, type Problem } from '#protocol/cluster/problems.ts';
+import { ignoreFailure } from '#protocol/core/errors.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import type { ServiceSummary } from '#protocol/services/service-views.ts';
 import { taskStates } from '#protocol/tasks/task-states.ts';
@@ -13,7 +14,6 @@ import {
   type AssessedStatus,
   describePendingFinalization,
   type MasterEntry,
-  orUndefined,
   readHealth,
 } from '../../core/cluster-status.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -66,7 +66,7 @@ Examples:
     const failingLogs =
       context.connection.owner !== LOCAL_USER
         ? []
-        : orUndefined(queryProcesses(context.connection, { onlyFailing: true }, reading));
+        : queryProcesses(context.connection, { onlyFailing: true }, reading).catch(ignoreFailure);
     const status = await reading;
     const nowMs = context.connection.ports.clock.wallMs();
     if (context.json) context.printJson(status);

@@ -4,7 +4,7 @@ import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { formatHealth } from '#protocol/cluster/health.ts';
 import { formatProblem, isMuted } from '#protocol/cluster/problems.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreFailure, MesozooError } from '#protocol/core/errors.ts';
 import { MEMBERSHIP_FILE, readMembership } from '#runtime/auth/membership.ts';
 import { findMembership } from '#runtime/nats/user-connection.ts';
 import { version } from '#runtime/process/version.ts';
@@ -26,7 +26,6 @@ import { admitsServers, checkExternalNats } from '#supervisor/diagnostics/nats-c
 import {
   type AssessedStatus,
   describePendingFinalization,
-  orUndefined,
   readHealth,
 } from '../../core/cluster-status.ts';
 import { isImplicitSource } from '../../core/config/address.ts';
@@ -104,7 +103,7 @@ export async function diagnose(
     try {
       const [status, processes] = await Promise.all([
         readHealth(connection, TIMEOUT_MS),
-        orUndefined(queryProcesses(connection, {})),
+        queryProcesses(connection, {}).catch(ignoreFailure),
       ]);
       // `doctor` may run before the first `up`, to test an external NATS server. If that server
       // admits our servers and there is no data yet, silence is no failure.

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander';
 import { toJsonData } from '#protocol/core/codec.ts';
-import { MesozooError, rewordError } from '#protocol/core/errors.ts';
+import { ignoreCodes, MesozooError, rewordError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { CallReply, CallRequest } from '#protocol/nats/calls.ts';
 import type { StatBody, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
@@ -279,12 +279,10 @@ async function createParents(context: Context, options: ZkOptions, path: string)
   for (let depth = 1; depth <= names.length; depth++) {
     const parent = `/${names.slice(0, depth).join('/')}`;
     if (await znodeExists(context, options, parent)) continue;
-    try {
-      await requestZnode(context, options, 'znode.create', { path: parent });
-    } catch (error) {
-      // Another client created it first, which is fine.
-      if (!(error instanceof MesozooError) || error.code !== 'NODE_EXISTS') throw error;
-    }
+    // Another client may create it first, which is fine.
+    await requestZnode(context, options, 'znode.create', { path: parent }).catch(
+      ignoreCodes('NODE_EXISTS'),
+    );
   }
 }
 
@@ -338,15 +336,10 @@ async function removeDescendants(
     await removeDescendants(context, options, presumedLeaves);
     if (presumedLeaves.length > 0 && (await tryDelete(batch))) continue;
     // A multi fails as a whole. Delete one by one, so that the error names the znode.
+    // NO_NODE means that another client has already deleted it.
     for (const path of batch)
-      await requestZnode(context, options, 'znode.delete', { path }).catch(ignoreNoNode);
+      await requestZnode(context, options, 'znode.delete', { path }).catch(ignoreCodes('NO_NODE'));
   }
-}
-
-/** Ignores NO_NODE: another client has already deleted the znode. */
-function ignoreNoNode(error: unknown): [] {
-  if (error instanceof MesozooError && error.code === 'NO_NODE') return [];
-  throw error;
 }
 
 /**
@@ -364,11 +357,11 @@ async function listDescendants(context: Context, options: ZkOptions, tops: reado
     visited += batch.length;
     const listings = await Promise.all(
       batch.map((path) =>
-        listChildPages(context, options, { path, changedSince }).catch(ignoreNoNode),
+        listChildPages(context, options, { path, changedSince }).catch(ignoreCodes('NO_NODE')),
       ),
     );
     for (const [index, parent] of batch.entries())
-      for (const { children, changed } of listings[index]!) {
+      for (const { children, changed } of listings[index] ?? []) {
         const own = children.map((name) => `${parent === '/' ? '' : parent}/${name}`);
         const mustList = new Set(changed ?? own.keys());
         for (const [position, path] of own.entries()) {

@@ -1,5 +1,5 @@
 /** Waits until the job of salloc or `srun --immediate` has its resources. */
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreCodes, MesozooError } from '#protocol/core/errors.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { formatFailure } from '#protocol/tasks/text/format-result.ts';
@@ -66,7 +66,5 @@ export async function waitForStart(
 
 /** Does nothing if the job has ended. */
 export async function cancelJob(call: SlurmContext, taskId: string): Promise<void> {
-  await requestTask(call, 'task.kill', { taskId }).catch((error) => {
-    if (!(error instanceof MesozooError && error.code === 'TASK_ENDED')) throw error;
-  });
+  await requestTask(call, 'task.kill', { taskId }).catch(ignoreCodes('TASK_ENDED'));
 }

@@ -3,7 +3,7 @@
  * removed from the cluster may conceal that (docs/design/access.md#secret-rotation).
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreFailure } from '#protocol/core/errors.ts';
 import type { Enrollment } from '../model/enrollment.ts';
 import type { Server } from '../model/registry.ts';
 import { type Claimant, type HostStatus, hostStatusSchema, LONG_POLL_MS } from './api.ts';
@@ -97,9 +97,7 @@ export class StatusWatcher {
         { knownDigest, claimant: this.deps.claimant },
         { server, signal, waitMs: LONG_POLL_MS },
       )
-      .catch((error: unknown) => {
-        if (!(error instanceof MesozooError)) throw error;
-      });
+      .catch(ignoreFailure);
     const status = hostStatusSchema.safeParse(reply).data;
     return status && { serverId: server.id, status };
   }

@@ -8,7 +8,7 @@ import { systemAcl } from '#actors/client/system-acl.ts';
 import { closeEarlierUpgrade } from '#formats/host.ts';
 import { type Keyring, type SecretSource, toSystemDigest } from '#protocol/auth/keyring.ts';
 import { decodeClusterVersion, isOlderMinorRelease } from '#protocol/core/cluster-version.ts';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreCodes, MesozooError } from '#protocol/core/errors.ts';
 import type { CallRequest } from '#protocol/nats/calls.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import type { ZnodeReplies, ZnodeRequestName } from '#protocol/znodes/znode-api.ts';
@@ -184,10 +184,4 @@ export class HostRegistryStore {
 
 function serialize(registry: HostRegistry): string {
   return JSON.stringify(registrySchema.parse(registry));
-}
-
-function ignoreCodes(...codes: readonly MesozooError['code'][]) {
-  return (error: unknown): undefined => {
-    if (!(error instanceof MesozooError) || !codes.includes(error.code)) throw error;
-  };
 }
