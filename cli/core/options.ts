@@ -2,10 +2,6 @@
 import type { Command } from 'commander';
 import { type ResolvedAddress, resolveAddress } from './config/address.ts';
 
-export interface ClusterOptions extends ResolvedAddress {
-  readonly json: boolean;
-}
-
 /** For the commands that work on this host's files. */
 export const DATA_OPTION = [
   '--data <dir>',
@@ -25,23 +21,20 @@ export function addClusterOptions(command: Command): Command {
 }
 
 /** Precedence: the command, its parent commands, the environment, the configuration file. */
-export async function resolveClusterOptions(
+export function resolveClusterOptions(
   command: Command,
   env: Readonly<Record<string, string | undefined>>,
-): Promise<ClusterOptions> {
+): Promise<ResolvedAddress> {
   const text = (name: string) => getOption(command, name) as string | undefined;
-  return {
-    ...(await resolveAddress(
-      {
-        nats: text('nats'),
-        cluster: text('cluster'),
-        context: text('context'),
-        config: text('config'),
-      },
-      env,
-    )),
-    json: getOption(command, 'json') === true,
-  };
+  return resolveAddress(
+    {
+      nats: text('nats'),
+      cluster: text('cluster'),
+      context: text('context'),
+      config: text('config'),
+    },
+    env,
+  );
 }
 
 /**

@@ -1,6 +1,7 @@
 /** The supervisor's part in its children's logs. Coords, masters and agents rotate their own. */
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { rotateLog } from '#runtime/basics/log-file.ts';
+import { readRangeSync } from '#runtime/storage/blocking-files.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 
 /** Enough to hold the last line. */
@@ -38,12 +39,6 @@ export function readCrashReason(path: string): string | undefined {
 }
 
 function readTail(path: string): string {
-  const descriptor = openSync(path, 'r');
-  try {
-    const bytes = Buffer.alloc(TAIL_BYTES);
-    const from = Math.max(0, fstatSync(descriptor).size - bytes.length);
-    return bytes.toString('utf8', 0, readSync(descriptor, bytes, 0, bytes.length, from));
-  } finally {
-    closeSync(descriptor);
-  }
+  const from = Math.max(0, statSync(path).size - TAIL_BYTES);
+  return Buffer.from(readRangeSync(path, from, TAIL_BYTES)).toString();
 }

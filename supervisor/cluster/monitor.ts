@@ -7,7 +7,6 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Transport } from '#actors/ports/actor.ts';
 import { findQuorumProblems } from '#protocol/cluster/health.ts';
 import { formatProblem } from '#protocol/cluster/problems.ts';
-import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { UpOptions } from '../config/options.ts';
 import { formatPath } from '../core/paths.ts';
 import type { Reporter } from '../core/reporter.ts';
@@ -39,12 +38,12 @@ export class ClusterMonitor {
   constructor(deps: ClusterMonitorDeps, transport: Transport) {
     this.deps = deps;
     this.diagnosisDelayMs = deps.cluster.isNew ? SLOW_FIRST_START_MS : SLOW_START_MS;
-    this.observer = new ClusterObserver(transport, DEFAULT_CLUSTER);
+    this.observer = new ClusterObserver(transport);
   }
 
   /** Switches to a new NATS connection. */
   setTransport(transport: Transport): void {
-    this.observer = new ClusterObserver(transport, DEFAULT_CLUSTER);
+    this.observer = new ClusterObserver(transport);
   }
 
   /**

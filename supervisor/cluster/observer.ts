@@ -9,6 +9,7 @@ import type { AgentView, ClusterState } from '#protocol/cluster/cluster-api.ts';
 import type { LogLevelReply } from '#protocol/cluster/log-api.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 
 export interface ObservedState {
   readonly leadingCoord?: { readonly member: number; readonly ballot: number };
@@ -20,15 +21,14 @@ const REPLY_TIMEOUT_MS = 400;
 
 export class ClusterObserver {
   private readonly transport: Transport;
-  private readonly cluster: string;
+  private readonly subjects = createSubjects(DEFAULT_CLUSTER);
   /** The coords that have responded at least once, and therefore have their data. */
   readonly seenCoords = new Set<number>();
   private requestCount = 0;
   private readonly pending = new Map<string, (response: unknown) => void>();
 
-  constructor(transport: Transport, cluster: string) {
+  constructor(transport: Transport) {
     this.transport = transport;
-    this.cluster = cluster;
     transport.subscribe(`${transport.inbox}.observe.*`, ({ subject, payload, status }) => {
       // A status is NATS' own reply that nobody subscribes to the subject, for example while no
       // master is the leader. It ends the request without a wait for the timeout.
@@ -40,10 +40,9 @@ export class ClusterObserver {
 
   /** Never rejects; a component that does not respond is omitted. */
   async observe(): Promise<ObservedState> {
-    const subjects = createSubjects(this.cluster);
     const [coord, state] = await Promise.all([
-      this.request(subjects.quorumState(), isLeadingCoord),
-      this.request(subjects.endpoint('cluster.state'), isClusterState),
+      this.request(this.subjects.quorumState(), isLeadingCoord),
+      this.request(this.subjects.endpoint('cluster.state'), isClusterState),
     ]);
     return {
       ...(coord && { leadingCoord: { member: coord.id, ballot: coord.ballot } }),
@@ -60,7 +59,7 @@ export class ClusterObserver {
     const active = agents.filter(({ state }) => state === 'active').length;
     if (active >= count) return true;
     if (leadingMaster === undefined) return false;
-    const subject = createSubjects(this.cluster).endpoint('cluster.agents');
+    const subject = this.subjects.endpoint('cluster.agents');
     const list = await this.request(subject, isAgentList);
     return active + countGone(list?.agents ?? [], count) >= count;
   }
@@ -68,13 +67,10 @@ export class ClusterObserver {
   /** Returns the state of each coord that responds in time. */
   async listCoords(): Promise<MemberState[]> {
     const coords: MemberState[] = [];
-    await this.request(
-      createSubjects(this.cluster).quorumState(),
-      (response): response is never => {
-        if (isCoord(response)) coords.push(response);
-        return false;
-      },
-    );
+    await this.request(this.subjects.quorumState(), (response): response is never => {
+      if (isCoord(response)) coords.push(response);
+      return false;
+    });
     return coords.sort((a, b) => a.id - b.id);
   }
 
@@ -83,13 +79,10 @@ export class ClusterObserver {
    */
   async areServing(coords: readonly number[]): Promise<boolean> {
     const missing = new Set(coords);
-    await this.request(
-      createSubjects(this.cluster).quorumState(),
-      (response): response is MemberState => {
-        if (isCoord(response) && response.isServing) missing.delete(response.id);
-        return missing.size === 0;
-      },
-    );
+    await this.request(this.subjects.quorumState(), (response): response is MemberState => {
+      if (isCoord(response) && response.isServing) missing.delete(response.id);
+      return missing.size === 0;
+    });
     return missing.size === 0;
   }
 
@@ -101,13 +94,10 @@ export class ClusterObserver {
   async areResponding(processes: readonly string[]): Promise<boolean> {
     const missing = new Set(processes);
     if (missing.size === 0) return true;
-    await this.request(
-      createSubjects(this.cluster).logLevel(),
-      (response): response is LogLevelReply => {
-        missing.delete((response as LogLevelReply).process);
-        return missing.size === 0;
-      },
-    );
+    await this.request(this.subjects.logLevel(), (response): response is LogLevelReply => {
+      missing.delete((response as LogLevelReply).process);
+      return missing.size === 0;
+    });
     return missing.size === 0;
   }
 

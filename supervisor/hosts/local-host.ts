@@ -87,7 +87,7 @@ export class LocalHost {
   private readonly stopping: AbortSignal;
   /** Undefined on a standalone host, which enrolls while it runs, at its first invitation. */
   private enrollment: Enrollment | undefined;
-  private resolveLeft!: () => void;
+  private readonly left = Promise.withResolvers<void>();
   /** As the cluster has last reported it. */
   private membership: HostStatus['state'] = 'joined';
   private cluster: Cluster | undefined;
@@ -110,9 +110,7 @@ export class LocalHost {
     this.data = data;
     this.reporter = reporter;
     this.contexts = contexts;
-    this.whenLeft = new Promise((resolve) => {
-      this.resolveLeft = resolve;
-    });
+    this.whenLeft = this.left.promise;
   }
 
   /** Rejects with DUPLICATE_IDENTITY if this host is a copy, or calls `onRefused` later. */
@@ -366,7 +364,7 @@ export class LocalHost {
     this.membership = state;
     if (state === 'left') {
       this.reporter.success('left', 'this host has been removed from the cluster');
-      this.resolveLeft();
+      this.left.resolve();
     } else if (state === 'joined') this.reporter.progress('this host stays in the cluster');
     else this.reporter.progress('this host will leave once it has no volumes and no tasks');
   }

@@ -218,7 +218,7 @@ export async function startCluster(
     log: createLogger({ level: 'silent', fields: {} }),
   });
   inspection?.attach(observerConnection.transport, undefined);
-  const observer = new ClusterObserver(observerConnection.transport, 'mz');
+  const observer = new ClusterObserver(observerConnection.transport);
   const tree = logins && openTreeSession(observerConnection.transport, secrets.system);
   if (tree !== undefined) logins?.follow(tree);
   const clients: NatsConnection[] = [];

@@ -143,8 +143,7 @@ Examples:
       ...Object.fromEntries(changed.map((field) => [field, toRequestValue(options[field])])),
       ...(options.force === true && { force: true }),
     });
-    if (context.json) context.printJson(reply);
-    else context.print(`${sanitize(reply.role)}: ${formatSettings(reply)}\n`);
+    printResult(context, reply, `${sanitize(reply.role)}: ${formatSettings(reply)}\n`);
     for (const report of reply.notes) context.report(`mesozoo: ${report}`);
     return exitCodes.ok;
   });

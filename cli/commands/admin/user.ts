@@ -142,8 +142,7 @@ function addPassword(user: Command, deps: CommandDeps): void {
           '--next: no rotation is prepared; an operator begins one with "mesozoo rotate --prepare"',
         );
       const text = next ? `${reply.next!.user}:${reply.next!.password}` : reply.password;
-      if (context.json) context.printJson(reply);
-      else context.print(`${sanitize(text)}\n`);
+      printResult(context, reply, `${sanitize(text)}\n`);
       if (reply.next && !next)
         context.report(
           'A rotation is prepared, which will end this password. Use --next for a login that outlasts it.',
@@ -220,12 +219,8 @@ function addRemove(user: Command, deps: CommandDeps): void {
     .addHelpText('after', '\nExamples:\n  mesozoo user rm ada && mesozoo kill --user ada');
   setAction(deps, command, async (context, name: string) => {
     const removed = await context.connection.call('user.remove', { name });
-    if (context.json) context.printJson(removed);
-    else
-      context.print(
-        `Removed ${name}. To stop the user's tasks, run: mesozoo kill --user ${name}\n`,
-      );
-    return exitCodes.ok;
+    const text = `Removed ${name}. To stop the user's tasks, run: mesozoo kill --user ${name}\n`;
+    return printResult(context, removed, text);
   });
 }
 

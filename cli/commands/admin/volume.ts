@@ -86,10 +86,8 @@ function addList(volume: Command, deps: CommandDeps): void {
     .addHelpText('after', '\nExamples:\n  mesozoo volume ls');
   setAction(deps, command, async (context) => {
     const volumes = await listVolumes(context);
-    if (context.json) context.printJson(volumes);
-    else if (volumes.length > 0) context.print(formatVolumesTable(volumes));
-    else context.print('There are no volumes. Create one with: mesozoo volume create NAME\n');
-    return exitCodes.ok;
+    const none = 'There are no volumes. Create one with: mesozoo volume create NAME\n';
+    return printResult(context, volumes, volumes.length > 0 ? formatVolumesTable(volumes) : none);
   });
 }
 

@@ -50,24 +50,21 @@ export function addEvents(program: Command, deps: CommandDeps): void {
           'NOT_ALLOWED',
           `only the owner and operators can see the events of task ${task.taskId}; use "mesozoo wait" to wait for its end`,
         );
-      let ended: (() => void) | undefined;
-      const end = new Promise<'ended'>((resolve) => {
-        ended = () => resolve('ended');
-      });
+      const end = Promise.withResolvers<'ended'>();
       const printEvent = (event: TaskEvent) => {
         if (context.json) context.printJson(event, 'line');
         else context.print(`${formatEvent(event, context.coloured)}\n`);
-        if (task !== undefined && isFinal(event.state)) ended?.();
+        if (task !== undefined && isFinal(event.state)) end.resolve('ended');
       };
       const subscription = watchTaskEvents(connection, task?.taskId, printEvent, includesAllUsers);
       if (task !== undefined && isFinal(task.state)) {
         context.report(
           `Task ${formatTaskLabel(task)} has already ended: ${formatState(task.state)}`,
         );
-        ended?.();
+        end.resolve('ended');
       }
       const polling = task && pollForEnd(connection, task.taskId, printEvent);
-      const outcome = await Promise.race([waitForInterrupt(context), end]);
+      const outcome = await Promise.race([waitForInterrupt(context), end.promise]);
       subscription.unsubscribe();
       polling?.stop();
       return outcome === 'ended' ? exitCodes.ok : signalToExitCode(outcome);

@@ -13,7 +13,7 @@ import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { printResult } from '../../core/print-result.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, runWithCluster, setAction } from '../../core/run-command.ts';
 import { listResourceColumns } from '../../format/agent-columns.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
@@ -34,9 +34,8 @@ export function addHost(program: Command, deps: CommandDeps): void {
 }
 
 function defineInvite(command: Command, deps: CommandDeps): void {
-  const invite = addClusterOptions(
-    command.description('print the command that joins another host to the cluster'),
-  )
+  const invite = addClusterOptions(command)
+    .description('print the command that joins another host to the cluster')
     .option('--coord', 'also run a coord on the new host')
     .option('--master', 'also run a master on the new host')
     .option(
@@ -125,10 +124,10 @@ async function changeTrust(context: Context, name: string, trustAccounts: boolea
 }
 
 function defineList(command: Command, deps: CommandDeps): void {
-  addClusterOptions(
-    command.description("list the cluster's hosts and what runs on them"),
-  ).addHelpText('after', '\nExamples:\n  mesozoo host ls\n  mesozoo host ls --json');
-  command.action(() => runWithCluster(deps, command, printHosts));
+  command
+    .description("list the cluster's hosts and what runs on them")
+    .addHelpText('after', '\nExamples:\n  mesozoo host ls\n  mesozoo host ls --json');
+  setAction(deps, command, printHosts);
 }
 
 /** For following a change of hosts, which may cause a failover and then restart NATS. */

@@ -19,7 +19,6 @@ import { cleanUpAfterLeave } from '#supervisor/hosts/leave-cleanup.ts';
 import { isAgentOnly, readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import { listAgents } from '../../core/agent-lookup.ts';
 import type { Context } from '../../core/context.ts';
-import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions, DATA_OPTION } from '../../core/options.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
@@ -41,11 +40,8 @@ interface LeaveOptions {
 }
 
 export function addLeave(program: Command, deps: CommandDeps): void {
-  const leave = addClusterOptions(
-    program
-      .command('leave')
-      .description('remove a host from the cluster after its tasks have ended'),
-  )
+  const leave = addClusterOptions(program.command('leave'))
+    .description('remove a host from the cluster after its tasks have ended')
     .argument('[host]', 'host name, for operators (default: this host)')
     .option('--now', 'do not wait for running tasks; they are requeued')
     .option('--lose-volumes', "give up the data in the host's volumes; implies --now")
@@ -158,9 +154,8 @@ async function decommissionHost(
     if (host.state !== 'leaving') throw createCancelledError(name);
     reportProgress(formatProgress(host));
   }
-  if (context.json) context.printJson({ name, hasLeft: true });
-  else context.print(`${name} has left, and its key is revoked\n`);
-  return exitCodes.ok;
+  const text = `${name} has left, and its key is revoked\n`;
+  return printResult(context, { name, hasLeft: true }, text);
 }
 
 /** Cancels a leave, and waits until the leading master has ended its drains. */

@@ -1,7 +1,6 @@
 /** `mesozoo ps`: lists tasks. */
 
-import type { Command } from 'commander';
-import { Option } from 'commander';
+import { type Command, Option } from 'commander';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';

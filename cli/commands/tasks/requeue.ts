@@ -1,20 +1,13 @@
 /** `mesozoo requeue TASK…`: stops running tasks, or gives up unreachable ones, and queues them again. */
 import type { Command } from 'commander';
-import { addClusterOptions } from '../../core/options.ts';
-import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { runOnEach } from '../../tasks/actions.ts';
 
 export function addRequeue(program: Command, deps: CommandDeps): void {
   const command = program
     .command('requeue')
     .description('stop running or unreachable tasks, and queue them again')
-    .argument('<task...>', 'task numbers, names or ids');
-  addClusterOptions(command)
-    .action((words: string[]) =>
-      runWithCluster(deps, command, (context) =>
-        runOnEach({ context, action: 'requeue', fields: async () => undefined }, words),
-      ),
-    )
+    .argument('<task...>', 'task numbers, names or ids')
     .addHelpText(
       'after',
       `
@@ -25,4 +18,7 @@ Examples:
   mesozoo requeue report
   mesozoo requeue 12 15_3`,
     );
+  setAction(deps, command, (context, words: string[]) =>
+    runOnEach({ context, action: 'requeue', fields: async () => undefined }, words),
+  );
 }

@@ -88,10 +88,10 @@ Examples:
     'get',
     "print a znode's data",
     ['get /config/colour', 'get --auth me:secret /private'],
-    (command) => withPath(command),
+    withPath,
     get,
   );
-  add('stat', "print a znode's Stat", ['stat /mesos'], (command) => withPath(command), stat);
+  add('stat', "print a znode's Stat", ['stat /mesos'], withPath, stat);
   add(
     'set',
     "replace a znode's data",
@@ -130,7 +130,7 @@ Examples:
     'watch',
     'print every change of a znode until Ctrl-C',
     ['watch /config/colour', 'watch /mesos --json'],
-    (command) => withPath(command),
+    withPath,
     watchPath,
   );
   add(

@@ -13,9 +13,9 @@ export interface ForwardedPort {
 }
 
 export class PortForwarder {
+  private readonly denial = Promise.withResolvers<MesozooError>();
   /** Resolves with a NOT_ALLOWED error when this client is denied access to the task. */
-  readonly denied: Promise<MesozooError>;
-  private deny: (error: MesozooError) => void = () => undefined;
+  readonly denied = this.denial.promise;
   private readonly connection: Connection;
   private readonly taskId: string;
   private readonly rank: number;
@@ -34,9 +34,6 @@ export class PortForwarder {
     this.taskId = taskId;
     this.rank = rank;
     this.onError = onError;
-    this.denied = new Promise((resolve) => {
-      this.deny = resolve;
-    });
   }
 
   /** Resolves with the local port. Rejects with PORT_TAKEN. */
@@ -74,7 +71,7 @@ export class PortForwarder {
       attachment = await this.getAttachment();
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
-      if (error.code === 'NOT_ALLOWED') this.deny(error);
+      if (error.code === 'NOT_ALLOWED') this.denial.resolve(error);
       else this.onError(error.message);
       socket.destroy();
       return;
@@ -93,7 +90,7 @@ export class PortForwarder {
       lost: (reason) => {
         this.attaching = undefined;
         // A reason means that the agent has expelled this client. Without one it was only silent.
-        if (reason !== undefined) this.deny(new MesozooError('NOT_ALLOWED', reason));
+        if (reason !== undefined) this.denial.resolve(new MesozooError('NOT_ALLOWED', reason));
       },
     }).catch((error) => {
       this.attaching = undefined;

@@ -9,8 +9,7 @@ import { getTcpEnds } from '../tcp-ends.ts';
 import { ARRIVAL_TIMEOUT_MS, type Budgets, Exchange } from './exchange.ts';
 import { validateFetchMetadata, validateHostAndOrigin } from './guard.ts';
 import { ConnectionLimiter, MemoryBudget, TurnLimiter } from './limits.ts';
-import type { HttpTls } from './tls-port.ts';
-import { acceptTls } from './tls-port.ts';
+import { acceptTls, type HttpTls } from './tls-port.ts';
 
 const HEADER_BYTES_MAX = 16 * 1024;
 /** About ten milliseconds of work. */
