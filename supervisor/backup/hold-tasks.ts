@@ -4,7 +4,6 @@
  */
 import type { StateImage } from '#actors/coord/znodes/image.ts';
 import { successor } from '#actors/coord/znodes/snapshot/snapshot.ts';
-import type { Progress } from '#actors/framework/tasks/cron/store.ts';
 import type { Task } from '#actors/framework/tasks/model/task.ts';
 import {
   buildInitialState,
@@ -19,6 +18,7 @@ import type { TaskId } from '#protocol/core/ids.ts';
 import { findServiceName, ONE_OFF_LABEL } from '#protocol/tasks/service-tasks.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { storedProgress } from '#protocol/znodes/stored-records.ts';
+import { tryRead } from '#runtime/basics/try-read.ts';
 
 const TASK_PATH = new RegExp(`^${treePaths.tasks}/../([^/]+)$`);
 const PROGRESS_PATH = new RegExp(`^${treePaths.schedules}/[^/]+/state$`);
@@ -103,12 +103,8 @@ function writeState({ tree, zxid }: StateImage, id: TaskId, state: TaskStateNode
 /** The leader holds the run with which a schedule catches up. */
 function markSchedule({ tree, zxid }: StateImage, path: string, restoredAtMs: number): void {
   const node = tree.find(path)!;
-  let progress: Progress;
-  try {
-    progress = decodeStored(node.data, storedProgress);
-  } catch {
-    // As in `readTask`.
-    return;
-  }
+  const progress = tryRead(() => decodeStored(node.data, storedProgress));
+  // As in `readTask`.
+  if (progress === undefined) return;
   tree.setData(node, encodeRecord({ ...progress, restoredAtMs }), zxid, node.mtimeMs);
 }

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { limits } from '#protocol/core/limits.ts';
+import { tryRead } from '#runtime/basics/try-read.ts';
 
 const amount = z.number().min(0).max(1e12);
 const stepRecord = z.object({
@@ -63,11 +64,8 @@ const HEADER_BYTES_MAX = 64;
 
 /** A job's script can overwrite the file, so text in any other form counts as an empty report. */
 export function parseReport(text: string | undefined): StepReport {
-  try {
-    return text ? storedReport.parse(JSON.parse(text)) : EMPTY_REPORT;
-  } catch {
-    return EMPTY_REPORT;
-  }
+  if (!text) return EMPTY_REPORT;
+  return tryRead(() => storedReport.parse(JSON.parse(text))) ?? EMPTY_REPORT;
 }
 
 /**

@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { succeeds } from '../../basics/try-read.ts';
+import { succeeds, tryRead } from '../../basics/try-read.ts';
 
 const buffer = Buffer.alloc(16 * 1024);
 
@@ -90,13 +90,8 @@ export function tryToWrite(path: string, value: string | number): boolean {
 }
 
 export function listChildCgroups(directory: string): string[] {
-  try {
-    return readdirSync(directory, { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .map(({ name }) => name);
-  } catch {
-    return [];
-  }
+  const entries = tryRead(() => readdirSync(directory, { withFileTypes: true })) ?? [];
+  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 }
 
 /** Lists a cgroup and all its descendants, deepest first. */

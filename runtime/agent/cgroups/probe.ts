@@ -8,6 +8,7 @@ import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { getCurrentAccount } from '../../auth/current-account.ts';
 import { computeWeightRatio } from '../../basics/cpu-priority.ts';
+import { succeeds } from '../../basics/try-read.ts';
 import { attachDeviceProgram, DEVICE_PROGRAM } from './device-program.ts';
 import { read, readWords, remove, tryToWrite, write } from './files.ts';
 import { type Hierarchy, readOwnHierarchies } from './mounts.ts';
@@ -140,12 +141,8 @@ function raiseWeight(leaf: string): void {
 function chooseBase({ top, own }: Hierarchy): string {
   const isLimited = ['memory.max', 'cpu.max'].some((file) => /^\d/.test(read(join(own, file))));
   if (own === top || isLimited) return own;
-  try {
-    accessSync(join(dirname(own), 'cgroup.procs'), constants.W_OK);
-    return dirname(own);
-  } catch {
-    return own;
-  }
+  const parent = dirname(own);
+  return succeeds(() => accessSync(join(parent, 'cgroup.procs'), constants.W_OK)) ? parent : own;
 }
 
 /**

@@ -2,6 +2,7 @@ import { readlinkSync } from 'node:fs';
 import { rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Uptime, UptimeRecord } from '#actors/agent/model/run-time.ts';
+import { tryRead } from '../../basics/try-read.ts';
 import { readBootId } from '../linux/proc.ts';
 
 const SAVE_INTERVAL_MS = 5000;
@@ -38,11 +39,7 @@ export function openUptimeRecord(data: string): UptimeRecord {
 }
 
 function readRecord(path: string): Uptime | undefined {
-  try {
-    const [, ms, bootId] = /^(\d+)@(.+)$/.exec(readlinkSync(path)) ?? [];
-    return bootId === undefined ? undefined : { bootId, ms: Number(ms) };
-  } catch {
-    // No attempt has run yet.
-    return undefined;
-  }
+  // The link is missing until an attempt has run.
+  const [, ms, bootId] = /^(\d+)@(.+)$/.exec(tryRead(() => readlinkSync(path)) ?? '') ?? [];
+  return bootId === undefined ? undefined : { bootId, ms: Number(ms) };
 }

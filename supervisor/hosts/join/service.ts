@@ -11,6 +11,7 @@ import type { HostReplies, HostRequest } from '#protocol/cluster/host-api.ts';
 import { formatJoinToken } from '#protocol/cluster/join-token.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { tryRead } from '#runtime/basics/try-read.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { CertificateAuthority } from '#runtime/net/tls/authority.ts';
 import { decodePublicKey } from '#runtime/net/tls/host-key.ts';
@@ -335,12 +336,8 @@ export class JoinService {
 }
 
 function parseHttpsKey(pem: string): KeyObject {
-  try {
-    const key = createPublicKey(pem);
-    if (key.asymmetricKeyDetails?.namedCurve === 'prime256v1') return key;
-  } catch {
-    // Reported below.
-  }
+  const key = tryRead(() => createPublicKey(pem));
+  if (key?.asymmetricKeyDetails?.namedCurve === 'prime256v1') return key;
   throw new MesozooError('BAD_REQUEST', 'httpsKey: expected a public P-256 key in PEM');
 }
 
