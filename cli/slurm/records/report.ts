@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 import { limits } from '#protocol/core/limits.ts';
-import { tryRead } from '#runtime/basics/try-read.ts';
 
 const amount = z.number().min(0).max(1e12);
 const stepRecord = z.object({
@@ -64,8 +63,11 @@ const HEADER_BYTES_MAX = 64;
 
 /** A job's script can overwrite the file, so text in any other form counts as an empty report. */
 export function parseReport(text: string | undefined): StepReport {
-  if (!text) return EMPTY_REPORT;
-  return tryRead(() => storedReport.parse(JSON.parse(text))) ?? EMPTY_REPORT;
+  try {
+    return text ? storedReport.parse(JSON.parse(text)) : EMPTY_REPORT;
+  } catch {
+    return EMPTY_REPORT;
+  }
 }
 
 /**

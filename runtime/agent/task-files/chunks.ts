@@ -3,7 +3,7 @@
  * Each request names its bytes, so repeating one is all that resumption takes.
  */
 import { open } from 'node:fs/promises';
-import { ignoreCodes, MesozooError } from '#protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { FileBatch, FileChunk } from '#protocol/tasks/spec/task-files.ts';
 
@@ -119,8 +119,10 @@ export async function readBatch(
   send: () => Promise<FileBatch>,
 ): Promise<(WholeFile | undefined)[]> {
   if (batch[0]!.bytes > BATCH_BYTES) return [];
-  // An agent of the previous release does not know the request.
-  const reply = await send().catch(ignoreCodes('BAD_REQUEST'));
+  const reply = await send().catch((error: MesozooError) => {
+    // An agent of the previous release does not know the request.
+    if (error.code !== 'BAD_REQUEST') throw error;
+  });
   let end = 0;
   return (reply?.files ?? []).map((file) => {
     if (file === null) return undefined;
