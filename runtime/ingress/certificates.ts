@@ -12,12 +12,13 @@ import { globSync } from 'node:fs';
 import { get } from 'node:https';
 import { connect, createSecureContext } from 'node:tls';
 import { limits } from '#protocol/core/limits.ts';
+import { MINUTE_MS } from '#protocol/core/units.ts';
 import {
   CERTIFICATE_VARIABLE,
   type CertificateStatus,
   type IngressFault,
 } from '#protocol/services/ingress.ts';
-import { tryReadText } from '../basics/try-read.ts';
+import { tryRead, tryReadText } from '../basics/try-read.ts';
 import type { Settings } from './caddy-config.ts';
 import { OrderSchedule, PATIENCE_MS } from './order-schedule.ts';
 import { findRateLimit, type RateLimit } from './rate-limit.ts';
@@ -38,7 +39,6 @@ const WARNING_MS_MAX = 30 * 86_400_000;
 /** The report must fit into one read. */
 const DETAILS_MAX = 30;
 const LINKS_MAX = 5;
-const MINUTE_MS = 60_000;
 
 type Obstacle = Required<Pick<CertificateStatus, 'obstacle' | 'detail'>>;
 
@@ -146,12 +146,8 @@ export class Certificates {
 
   private readStored(domain: string): X509Certificate | undefined {
     const [path] = globSync(`${this.settings.storage}/certificates/*/${domain}/${domain}.crt`);
-    try {
-      return new X509Certificate(tryReadText(path!)!);
-    } catch {
-      // There is none, or Caddy is just writing it.
-      return undefined;
-    }
+    // There is none, or Caddy is just writing it.
+    return tryRead(() => new X509Certificate(tryReadText(path!)!));
   }
 
   private pursue(domain: string): Order {
