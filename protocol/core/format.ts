@@ -22,3 +22,23 @@ export function formatMebibytes(sizeMiB: number): string {
   const [size, unit] = sizeMiB < 1024 ** 2 ? [sizeMiB / 1024, 'GiB'] : [sizeMiB / 1024 ** 2, 'TiB'];
   return `${Number(size.toFixed(1))} ${unit}`;
 }
+
+/** `1 task`, `2 tasks`. The count may be formatted already, as in `31,540 tasks`. */
+export function pluralize(count: number | string, one: string, several = `${one}s`): string {
+  return `${count} ${String(count) === '1' ? one : several}`;
+}
+
+/** `a, b and 3 more`. Pass `count` if `names` has only the first of them. */
+export function formatList(
+  names: readonly string[],
+  shownMax: number,
+  count = names.length,
+): string {
+  const shown = names.slice(0, shownMax);
+  return `${shown.join(', ')}${count > shown.length ? ` and ${count - shown.length} more` : ''}`;
+}
+
+/** Cuts the text after `lengthMax` UTF-16 units, and then appends an ellipsis. */
+export function shorten(text: string, lengthMax: number): string {
+  return text.length > lengthMax ? `${text.slice(0, lengthMax)}…` : text;
+}
