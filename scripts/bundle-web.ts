@@ -5,8 +5,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { build } from 'rolldown';
-import { scriptPaths } from '../web/server/scripts.ts';
 
+/** Each is the bundle of the TypeScript file at that path in web/. */
+const SCRIPT_PATHS = ['/cluster/main.js', '/main.js'];
 const root = join(import.meta.dirname, '..');
 
 async function bundleScript(path: string): Promise<string> {
@@ -24,7 +25,7 @@ async function bundleScript(path: string): Promise<string> {
 
 /** Writes all scripts to dist/web, for a package. */
 export async function writeWebScripts(): Promise<void> {
-  for (const path of scriptPaths) {
+  for (const path of SCRIPT_PATHS) {
     const file = join(root, 'dist/web', path);
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, await bundleScript(path));

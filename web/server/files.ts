@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
-import { loadScript, scriptPaths } from './scripts.ts';
+import { loadScript } from './scripts.ts';
 
 export interface ServedFile {
   readonly body: Buffer;
@@ -37,7 +37,8 @@ const loaders = new Map<string, (path: string) => Promise<Buffer>>([
   ['/styles.css', () => readStyles('styles')],
   ['/cluster/styles.css', () => readStyles('cluster/styles')],
   ['/elk-worker.min.js', () => readWebFile('../node_modules/elkjs/lib/elk-worker.min.js')],
-  ...scriptPaths.map((path) => [path, loadScript] as const),
+  ['/main.js', loadScript],
+  ['/cluster/main.js', loadScript],
 ]);
 
 const loaded = new Map<string, Promise<ServedFile>>();

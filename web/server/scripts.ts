@@ -8,9 +8,6 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-/** Each is the bundle of the TypeScript file at that path in web/. */
-export const scriptPaths: readonly string[] = ['/cluster/main.js', '/main.js'];
-
 const root = join(import.meta.dirname, '../..');
 
 export async function loadScript(path: string): Promise<Buffer> {
