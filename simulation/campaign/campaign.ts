@@ -7,6 +7,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { ProfileName } from '../faults/profile.ts';
 import type { RunResult } from '../run.ts';
+import { CPU_POLL_MS, readCpuSeconds } from './cpu-time.ts';
 import type { WorkerReply } from './worker.ts';
 
 export interface Job {
@@ -15,7 +16,6 @@ export interface Job {
 }
 
 export interface Outcome extends Job {
-  /** Without a result, this is the elapsed time. */
   readonly cpuMs: number;
   /** Missing if the worker exited or hung. */
   readonly result?: RunResult;
@@ -28,8 +28,8 @@ export interface CampaignOptions {
   readonly nextJob: () => Job | undefined;
   readonly onOutcome: (outcome: Outcome) => void;
   readonly workers: number;
-  /** A seed that takes longer counts as hanging. */
-  readonly seedTimeoutMs: number;
+  /** A seed that takes more counts as hanging. */
+  readonly seedCpuSecondsMax: number;
   /** Ends the campaign at once. The seeds in progress have no outcome. */
   readonly signal: AbortSignal;
 }
@@ -64,12 +64,13 @@ async function feedWorker(options: CampaignOptions): Promise<void> {
 function runJob(
   worker: ChildProcess,
   job: Job,
-  { seedTimeoutMs, signal }: CampaignOptions,
+  { seedCpuSecondsMax, signal }: CampaignOptions,
 ): Promise<Outcome | undefined> {
   return new Promise((resolve) => {
-    const startedMs = performance.now();
+    const startSeconds = readCpuSeconds(worker.pid!);
+    let cpuSeconds = 0;
     const finish = (outcome: Outcome | undefined) => {
-      clearTimeout(timer);
+      clearInterval(timer);
       signal.removeEventListener('abort', interrupt);
       worker.removeAllListeners('message').removeAllListeners('exit');
       resolve(outcome);
@@ -77,9 +78,12 @@ function runJob(
     const interrupt = () => finish(undefined);
     const fail = (text: string) => {
       worker.kill('SIGKILL');
-      finish({ ...job, cpuMs: performance.now() - startedMs, failures: [text] });
+      finish({ ...job, cpuMs: cpuSeconds * 1000, failures: [text] });
     };
-    const timer = setTimeout(() => fail(`no result after ${seedTimeoutMs} ms`), seedTimeoutMs);
+    const timer = setInterval(() => {
+      cpuSeconds = readCpuSeconds(worker.pid!) - startSeconds;
+      if (cpuSeconds >= seedCpuSecondsMax) fail(`no result after ${seedCpuSecondsMax} cpu seconds`);
+    }, CPU_POLL_MS);
     signal.addEventListener('abort', interrupt);
     worker.on('message', (reply: WorkerReply) =>
       finish({ ...job, ...reply, failures: describeViolations(reply.result) }),

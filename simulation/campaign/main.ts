@@ -30,7 +30,7 @@ ${Object.values(profiles)
 `;
 
 /** The slowest seeds take about ten cpu seconds. */
-const SEED_TIMEOUT_MS = 300_000;
+const SEED_CPU_SECONDS_MAX = 300;
 const FAILURES_PRINTED = 5;
 
 const { values } = parseArgs({
@@ -112,7 +112,7 @@ async function runMany(tally: Tally, nextJob: () => Job | undefined): Promise<vo
   await runCampaign({
     nextJob,
     workers,
-    seedTimeoutMs: SEED_TIMEOUT_MS,
+    seedCpuSecondsMax: SEED_CPU_SECONDS_MAX,
     signal: interruption.signal,
     onOutcome: (outcome) => {
       tally.add(outcome);

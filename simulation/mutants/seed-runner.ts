@@ -1,6 +1,6 @@
 /** Runs seeds one after another in a child process, and measures and limits its cpu time. */
 import { type ChildProcess, fork } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { CPU_POLL_MS, readCpuSeconds } from '../campaign/cpu-time.ts';
 import type { ProfileName } from '../faults/profile.ts';
 import { type Mutant, MutantError } from './core/mutant.ts';
 
@@ -33,9 +33,6 @@ export interface SeedOutcome {
 }
 
 export const ENDLESS_LOOP = 'endless-loop';
-const POLL_MS = 200;
-/** Linux's USER_HZ. */
-const TICKS_PER_SECOND = 100;
 
 export class SeedRunner {
   private readonly mutant: Mutant | undefined;
@@ -82,7 +79,7 @@ export class SeedRunner {
         this.cpuSeconds = readCpuSeconds(child.pid!);
         if (this.cpuSeconds > deadlineCpuSeconds)
           abort(ENDLESS_LOOP, 'the seed did not end within its limit of cpu time');
-      }, POLL_MS);
+      }, CPU_POLL_MS);
       child.on('message', (reply: SeedReply) => {
         this.cpuSeconds = readCpuSeconds(child.pid!);
         finish(reply);
@@ -92,11 +89,4 @@ export class SeedRunner {
       );
     });
   }
-}
-
-/** The kernel's count is available even while the process is in an endless loop. */
-function readCpuSeconds(pid: number): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-  const [userTicks, systemTicks] = stat.slice(stat.lastIndexOf(')')).split(' ').slice(12);
-  return (Number(userTicks) + Number(systemTicks)) / TICKS_PER_SECOND;
 }
