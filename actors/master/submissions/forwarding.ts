@@ -17,6 +17,7 @@ export function* listForwards(
   requests: RetainedRequests,
   { unmatched, overtaking, position = 0 }: ReceiptFollower,
   { clock, transport }: Ports,
+  standby: string,
 ): Generator<Messages['missed']> {
   const beforeMs = clock.monotonicMs() - limits.requestDelayMs;
   const overdue: Retained[] = [];
@@ -37,8 +38,12 @@ export function* listForwards(
     // Copies in doubt follow in a later tick, when the others have their receipts.
     const certain = copies.slice(unmatched.count(digest));
     const sent = certain.length > 0 ? certain : copies;
-    const ageMs = Math.ceil(clock.monotonicMs() - requests.getRetainedSinceMs(copies[0]!));
-    const doubt = overtaking.count(digest) > 0 ? { position, ageMs } : { position };
+    // Each receipt removes the oldest copy, so a copy can stand for any request since the doubt began.
+    const sinceMs = overtaking.getSinceMs(digest);
+    const doubt =
+      sinceMs === undefined
+        ? { position, standby }
+        : { position, standby, ageMs: Math.ceil(clock.monotonicMs() - sinceMs) };
     const claim = certain.length > 0 ? { position } : { position: 0, doubt };
     const tally = { ...claim, count: sent.length };
     const traces = sent.map(({ trace }) => trace ?? null);

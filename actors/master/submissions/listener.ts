@@ -28,7 +28,12 @@ import { type Message, type Messages, readMessage } from './messages.ts';
 import { ReceiptFollower } from './receipt-follower.ts';
 import { readReceipts, type StoredReceipts } from './receipts.ts';
 import { type Answered, hasKey, type Retained, RetainedRequests } from './retained-requests.ts';
-import { LATE_TICKS, STANDBY_DOUBT_TICKS, TICK_MS } from './unmatched-receipts.ts';
+import {
+  LATE_TICKS,
+  STANDBY_DOUBT_TICKS,
+  TICK_MS,
+  type UnmatchedReceipts,
+} from './unmatched-receipts.ts';
 
 /** The leadership that serves the requests. */
 export interface SubmissionSink {
@@ -49,8 +54,7 @@ const DIGESTS_PER_MESSAGE = 10_000;
 
 export class SubmissionListener {
   readonly requests = new RetainedRequests();
-  private readonly follower = new ReceiptFollower(this.requests);
-  readonly unmatched = this.follower.unmatched;
+  readonly unmatched: UnmatchedReceipts;
   /** The number of requests that were dropped or truncated, for the metric. */
   droppedCount = 0;
   /** The monotonic time at which that number last grew. */
@@ -60,14 +64,15 @@ export class SubmissionListener {
   private readonly ports: Ports;
   private readonly options: MasterOptions;
   private readonly client: CoordClient;
+  private readonly follower: ReceiptFollower;
   private readonly digestKey: string;
   private readonly peerSubject: string;
   private readonly lifecycle: Lifecycle<typeof retentionMachine>;
   private readonly subscriptions = new Map<string, Subscription>();
   /** By subject: dropped requests that may have no receipt. */
   private readonly dropped = new Map<string, number>();
-  /** The `late` digests for the next announcement. */
-  private readonly late: string[] = [];
+  /** For the next announcement. */
+  private readonly late: { standby: string; digest: string }[] = [];
   /** Monotonic: since then this master has heard every request, unless NATS has lost one. */
   private listeningSinceMs = 0;
   private loggedCount = 0;
@@ -81,6 +86,8 @@ export class SubmissionListener {
     this.ports = ports;
     this.options = options;
     this.client = client;
+    this.follower = new ReceiptFollower(this.requests, clock);
+    this.unmatched = this.follower.unmatched;
     this.digestKey = new Seal(options.digest).deriveName('the digests of task requests');
     this.peerSubject = createSubjects(options.cluster).submissions();
     const actions = {
@@ -270,7 +277,7 @@ export class SubmissionListener {
     // This causes an announcement, from which the standby learns that it lacks receipts.
     if (this.sink.hasHandledSince(digest, position)) this.sink.answerAgain([]);
     else if (doubt?.ageMs !== undefined && listenedMs > doubt.ageMs + limits.requestDelayMs) {
-      this.late.push(digest);
+      this.late.push({ standby: doubt.standby, digest });
       this.sink.answerAgain([]);
     } else
       for (let copy = 0; copy < count && !this.requests.isFull; copy++)
@@ -286,7 +293,9 @@ export class SubmissionListener {
     if (this.lifecycle.matches('leading')) return;
     const isApplied = this.follower.applyAnnounced(from, digests);
     if (!isApplied && !this.lifecycle.matches('standby.reading')) this.suspectGap();
-    if (isApplied) for (const digest of late) this.removeLate(digest);
+    // Another standby may have doubted for a shorter time than we, and have missed what we retain.
+    for (const { standby, digest } of late)
+      if (isApplied && standby === this.options.masterId) this.removeLate(digest);
     if (this.requests.all.size === 0) this.dropped.clear();
     this.scheduleTick();
   }
@@ -405,7 +414,12 @@ export class SubmissionListener {
     }
     this.loggedCount = this.droppedCount;
     if (this.lifecycle.matches('standby.following'))
-      for (const message of listForwards(this.requests, this.follower, this.ports))
+      for (const message of listForwards(
+        this.requests,
+        this.follower,
+        this.ports,
+        this.options.masterId,
+      ))
         this.send(message);
     this.scheduleTick();
   }

@@ -20,8 +20,8 @@ const messages = {
   handled: {
     from: integer(),
     digests: list(anyText),
-    /** Since 1.5: the copies with these digests that were forwarded in doubt are late ones. */
-    late: optional(list(anyText)),
+    /** Since 1.5: the copies that these standbys have forwarded in doubt are late ones. */
+    late: optional(list(record({ standby: anyText, digest: anyText }))),
   },
   /** A standby has `count` copies of this request left after the receipts before `position`. */
   missed: {
@@ -30,9 +30,9 @@ const messages = {
     /**
      * Since 1.5: the copies are in doubt. The outer `position` is then 0, for which a leader of 1.4
      * refuses them. If they may have followed their receipts at once, `ageMs` is the time for which
-     * the standby has had some.
+     * the standby has had such receipts.
      */
-    doubt: optional(record({ position: integer(), ageMs: optional(integer()) })),
+    doubt: optional(record({ position: integer(), standby: anyText, ageMs: optional(integer()) })),
     digest: anyText,
     subject: anyText,
     reply: optional(anyText),

@@ -1,5 +1,6 @@
 /** Applies the leaders' receipts to the retained requests, each once and in order. */
 import { limits } from '#protocol/core/limits.ts';
+import type { Clock } from '../../ports/actor.ts';
 import type { Receipt } from './receipts.ts';
 import type { Answered, RetainedRequests } from './retained-requests.ts';
 import { UnmatchedReceipts } from './unmatched-receipts.ts';
@@ -27,13 +28,15 @@ export class ReceiptFollower {
    */
   readonly overtaking = new UnmatchedReceipts();
   private readonly requests: RetainedRequests;
+  private readonly clock: Clock;
   /** The answers to all receipts before this index have reached NATS. */
   private confirmedUpTo = 0;
   /** Announcements beyond `position`, which wait until the tree has been read. */
   private early: (readonly [from: number, digests: readonly string[]])[] = [];
 
-  constructor(requests: RetainedRequests) {
+  constructor(requests: RetainedRequests, clock: Clock) {
     this.requests = requests;
+    this.clock = clock;
   }
 
   /** Skips all receipts before `position`. */
@@ -97,7 +100,7 @@ export class ReceiptFollower {
     // that we have heard since, and the leader has failed, that request would be lost.
     if (request === undefined || (index < newerFrom && request.heardAtMs >= endedAtMs)) {
       this.unmatched.add(digest);
-      this.overtaking.add(digest);
+      this.overtaking.add(digest, request?.heardAtMs ?? this.clock.monotonicMs());
     } else {
       this.unmatched.renew(digest);
       this.requests.remove(request);

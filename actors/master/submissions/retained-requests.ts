@@ -29,8 +29,7 @@ const TRUNCATED_BYTES_MAX = 16 * 1024 * 1024;
 export class RetainedRequests {
   /** In order of arrival. */
   readonly all = new Set<Retained>();
-  /** By digest. `sinceMs` is the monotonic time since which there has always been a copy. */
-  private readonly byDigest = new Map<string, { copies: Set<Retained>; sinceMs: number }>();
+  private readonly byDigest = new Map<string, Set<Retained>>();
   private bytes = 0;
 
   get isFull(): boolean {
@@ -43,23 +42,17 @@ export class RetainedRequests {
   }
 
   findOldest(digest: string): Retained | undefined {
-    return this.byDigest.get(digest)?.copies.values().next().value;
+    return this.byDigest.get(digest)?.values().next().value;
   }
 
   countCopies(digest: string): number {
-    return this.byDigest.get(digest)?.copies.size ?? 0;
-  }
-
-  /** The request for which this copy stands may be older than it is, but not older than this time. */
-  getRetainedSinceMs({ digest }: Retained): number {
-    return this.byDigest.get(digest)!.sinceMs;
+    return this.byDigest.get(digest)?.size ?? 0;
   }
 
   add(heard: Omit<Retained, 'heardAtMs'>, heardAtMs: number): Retained {
     const request = Object.assign(heard, { heardAtMs });
-    const entry = this.byDigest.get(request.digest) ?? { copies: new Set(), sinceMs: heardAtMs };
-    entry.copies.add(request);
-    this.byDigest.set(request.digest, entry);
+    const copies = this.byDigest.get(request.digest) ?? new Set();
+    this.byDigest.set(request.digest, copies.add(request));
     this.all.add(request);
     this.bytes += countBytes(request);
     return request;
@@ -68,7 +61,7 @@ export class RetainedRequests {
   remove(request: Retained): void {
     if (!this.all.delete(request)) return;
     this.bytes -= countBytes(request);
-    const { copies } = this.byDigest.get(request.digest)!;
+    const copies = this.byDigest.get(request.digest)!;
     copies.delete(request);
     if (copies.size === 0) this.byDigest.delete(request.digest);
   }

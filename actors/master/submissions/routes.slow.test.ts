@@ -116,6 +116,42 @@ describe.each(['start', 'reconnection'])(
   },
 );
 
+describe('a standby has missed a request, and the leader an equal one just after it', () => {
+  function missRequests(masterCount: number) {
+    const started = startWithRoutes(masterCount);
+    const { masters, publish } = started;
+    for (const { transport } of [masters[1], masters[0]]) {
+      transport.setConnected(false);
+      publish('same', 1, 50);
+      transport.setConnected(true);
+      started.cluster.run(200);
+    }
+    return started;
+  }
+
+  test('a receipt that overtakes its request does not make that one a late copy', () => {
+    const { publish, count, countHeld, setRoute } = missRequests(2);
+    publish('same', 10, 1_000);
+    setRoute('m2', { delayMs: 50 });
+    publish('same', 1, FLOW_PAUSE_MS);
+    expect([count('same'), countHeld('same')]).toEqual([12, 1]);
+  });
+
+  // The delay decides which standby forwards its copy first.
+  test.each([0, 300, 600])('nor does the late copy of another standby, %i ms later', (delayMs) => {
+    const { cluster, masters, publish, count, countHeld, setRoute } = missRequests(3);
+    // The third master starts anew, so only the second knows of the missed request.
+    masters[2].kill();
+    cluster.expireSessions(masters[2]);
+    cluster.master('new');
+    publish('same', 10, 1_000);
+    cluster.run(delayMs);
+    setRoute('new', { delayMs: 50 });
+    publish('same', 1, FLOW_PAUSE_MS);
+    expect([count('same'), countHeld('same')]).toEqual([12, 1]);
+  });
+});
+
 describe('beside a master of release 1.4', () => {
   /** That release knows neither field, and ignores what it does not know. */
   function removeNewFields({ masters }: ReturnType<typeof start>) {

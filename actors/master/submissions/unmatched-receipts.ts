@@ -16,8 +16,8 @@ export const LATE_TICKS = limits.requestDelayMs / TICK_MS + 2;
 export const STANDBY_DOUBT_TICKS = 30;
 
 export class UnmatchedReceipts {
-  /** `ticks` have passed since the last `add` or `renew`. */
-  private readonly byDigest = new Map<string, { count: number; ticks: number }>();
+  /** `ticks` have passed since the last `add` or `renew`. `sinceMs` is that of the first `add`. */
+  private readonly byDigest = new Map<string, { count: number; ticks: number; sinceMs: number }>();
 
   get isEmpty(): boolean {
     return this.byDigest.size === 0;
@@ -27,8 +27,14 @@ export class UnmatchedReceipts {
     return this.byDigest.get(digest)?.count ?? 0;
   }
 
-  add(digest: string): void {
-    this.byDigest.set(digest, { count: this.count(digest) + 1, ticks: 0 });
+  /** The monotonic time since which there has always been such a receipt. */
+  getSinceMs(digest: string): number | undefined {
+    return this.byDigest.get(digest)?.sinceMs;
+  }
+
+  add(digest: string, atMs = 0): void {
+    const sinceMs = this.getSinceMs(digest) ?? atMs;
+    this.byDigest.set(digest, { count: this.count(digest) + 1, ticks: 0, sinceMs });
   }
 
   /** A receipt has removed a copy. If that was a late one, the receipt's own request may be late too. */

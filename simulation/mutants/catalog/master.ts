@@ -203,6 +203,28 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'late-copy-of-another-standby',
+    description: "A standby discards a copy because the leader has called another standby's late.",
+    edits: [
+      {
+        file: 'actors/master/submissions/listener.ts',
+        find: 'isApplied && standby === this.options.masterId',
+        replace: 'isApplied',
+      },
+    ],
+  },
+  {
+    name: 'doubt-restarts-with-each-receipt',
+    description: 'A request that the leader has missed passes for the late copy of a recent one.',
+    edits: [
+      {
+        file: 'actors/master/submissions/unmatched-receipts.ts',
+        find: 'this.getSinceMs(digest) ?? atMs',
+        replace: 'atMs',
+      },
+    ],
+  },
+  {
     name: 'retained-requests-not-served',
     description: 'A new leader drops the requests that it retained as a standby.',
     edits: [
