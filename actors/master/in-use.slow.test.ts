@@ -1,7 +1,8 @@
 /** What live work refers to is kept, and everything else expires by the trusted clock. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Problem } from '#protocol/cluster/problems.ts';
-import { AUTOMATIC_KEY_PREFIX, DAY_MS } from '#protocol/tasks/history-api.ts';
+import { DAY_MS } from '#protocol/core/units.ts';
+import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import type { UseReply } from '#protocol/tasks/in-use.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';
@@ -68,6 +69,12 @@ const uses: Record<string, () => [string, string]> = {
     cluster.submit({ name: 'a', idempotencyKey: `${AUTOMATIC_KEY_PREFIX}run/a` }),
     cluster.submit({ name: 'b', idempotencyKey: `${AUTOMATIC_KEY_PREFIX}run/b`, held: true }),
   ],
+  'workflow, in which it has its own key'() {
+    const id = cluster.submit({ name: 'a', idempotencyKey: 'own' });
+    const key = `${AUTOMATIC_KEY_PREFIX}run`;
+    cluster.submit({ name: 'b', idempotencyKey: `${key}/b`, dependsOn: [id] });
+    return [id, cluster.submit({ name: 'c', idempotencyKey: `${key}/c`, held: true })];
+  },
   dependent() {
     const id = cluster.submit({ name: 'prepare' });
     passDays(1);
@@ -91,6 +98,25 @@ test.each(Object.keys(uses))('a record stays for a week after its %s, across fai
   expect([askUse().inUse.length, askUse({ keptMs: 30 * DAY_MS }).inUse.length]).toEqual([0, 1]);
   const paths = [...cluster.coord.nodes.keys()];
   expect(paths.filter((path) => path.startsWith(`${treePaths.uses}/key`))).toEqual([]);
+});
+
+test('tasks with one long list of dependencies keep them until the last has ended', () => {
+  const dependsOn = Array.from({ length: 20 }, () => cluster.submit({ name: 'prepare' }));
+  passDays(1);
+  const users = ['a', 'b', 'c'].map((name) => cluster.submit({ name, dependsOn, held: true }));
+  cluster.ask('task.kill', { taskId: users[0] });
+  expect(askUse().live).toEqual([
+    [1, 20],
+    [22, 23],
+  ]);
+  failOver();
+  cluster.ask('task.kill', { taskId: users[1] });
+  passDays(30);
+  expect(dependsOn.every(hasRecord)).toBe(true);
+  cluster.ask('task.kill', { taskId: users[2] });
+  expect(askUse().live).toEqual([]);
+  passDays(8);
+  expect(dependsOn.some(hasRecord)).toBe(false);
 });
 
 test('the uses of many days take a bounded number of znodes, and none is forgotten', () => {

@@ -2,6 +2,7 @@
  * The task requests that this master has heard, minus those that have a receipt. Requests with the
  * same digest are interchangeable, so a receipt removes the oldest copy: only their number matters.
  */
+import { assert } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Delivery } from '../../ports/actor.ts';
 import { addMessageId, decodeIfValid } from '../api/nats/request-checks.ts';
@@ -29,7 +30,9 @@ const TRUNCATED_BYTES_MAX = 16 * 1024 * 1024;
 export class RetainedRequests {
   /** In order of arrival. */
   readonly all = new Set<Retained>();
+  /** The requests of `all`, each once and in the same order. No set is empty. */
   private readonly byDigest = new Map<string, Set<Retained>>();
+  /** The sum of `countBytes` over `all`. */
   private bytes = 0;
 
   get isFull(): boolean {
@@ -64,6 +67,7 @@ export class RetainedRequests {
     const copies = this.byDigest.get(request.digest)!;
     copies.delete(request);
     if (copies.size === 0) this.byDigest.delete(request.digest);
+    assert(this.all.size > 0 || this.bytes === 0, 'bytes are counted for no request');
   }
 }
 

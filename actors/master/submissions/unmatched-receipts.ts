@@ -16,7 +16,10 @@ export const LATE_TICKS = limits.requestDelayMs / TICK_MS + 2;
 export const STANDBY_DOUBT_TICKS = 30;
 
 export class UnmatchedReceipts {
-  /** `ticks` have passed since the last `add` or `renew`. `sinceMs` is that of the first `add`. */
+  /**
+   * Each `count` is positive. `ticks` have passed since the last `add` or `renew`, and `sinceMs` is
+   * the time of the first `add`.
+   */
   private readonly byDigest = new Map<string, { count: number; ticks: number; sinceMs: number }>();
 
   get isEmpty(): boolean {
