@@ -173,7 +173,7 @@ export const blindMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'actors/master/submissions/retained-requests.ts',
-        find: 'const { copies } = this.byDigest.get(request.digest)!;',
+        find: 'const copies = this.byDigest.get(request.digest)!;',
         replace: 'const copies = new Set();',
       },
     ],

@@ -214,13 +214,13 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
-    name: 'doubt-restarts-with-each-receipt',
+    name: 'doubt-as-young-as-its-copy',
     description: 'A request that the leader has missed passes for the late copy of a recent one.',
     edits: [
       {
-        file: 'actors/master/submissions/unmatched-receipts.ts',
-        find: 'this.getSinceMs(digest) ?? atMs',
-        replace: 'atMs',
+        file: 'actors/master/submissions/forwarding.ts',
+        find: 'clock.monotonicMs() - sinceMs',
+        replace: 'clock.monotonicMs() - copies[0]!.heardAtMs',
       },
     ],
   },
