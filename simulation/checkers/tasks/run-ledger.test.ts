@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import type { TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
 import type { ProcessEnd } from '#actors/ports/processes.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskReason, TaskState } from '#protocol/tasks/task-states.ts';
 import type { HistoryEntry } from '#protocol/tasks/task-views.ts';
@@ -18,11 +19,12 @@ function submit(fields: Partial<SubmitInput> = {}) {
   const ledger = new RunLedger(world);
   const request = submitRequest.parse({ name: 'task', command: 'true', ...fields });
   ledger.onCreated('task', { order: 1, submittedAtMs: 0, request });
-  const history: HistoryEntry[] = [];
+  const history: HistoryEntry[] = [{ state: 'TASK_QUEUED', atMs: 0 }];
   let count = 0;
   const commit = (state: TaskState, reason?: TaskReason) => {
     const attemptId = `task.${count}`;
     history.push({ state, reason, attemptId, atMs: 0 });
+    if (history.length > limits.taskHistory) history.splice(1, 1);
     const node = { state, chart: {}, attempt: { attemptId }, history: [...history] };
     ledger.onState('task', node as unknown as TaskStateNode);
   };
@@ -82,14 +84,21 @@ test.each([
   expect(task.listViolations()).toEqual(expected);
 });
 
-test('the requeue of an ended task gives it its attempts once more', () => {
-  const task = submit();
-  task.start(FAILED);
-  task.commit('TASK_FAILED', 'REASON_COMMAND_EXITED');
-  task.ledger.requeuedTasks.add('task');
-  task.start(FAILED);
-  expect(task.listViolations()).toEqual([]);
-  task.commit('TASK_QUEUED', 'REASON_COMMAND_EXITED');
-  task.start();
-  expect(task.listViolations()).toEqual(['runs-as-written']);
-});
+test.each([0, limits.taskHistory])(
+  'the requeue of an ended task gives it its attempts once more, also after %i interruptions',
+  (interruptions) => {
+    const task = submit();
+    task.start(FAILED);
+    task.commit('TASK_FAILED', 'REASON_COMMAND_EXITED');
+    task.ledger.requeuedTasks.add('task');
+    for (let done = 0; done < interruptions; done++) {
+      task.start(VANISHED);
+      task.commit('TASK_QUEUED', 'REASON_AGENT_RESTARTED');
+    }
+    task.start(FAILED);
+    expect(task.listViolations()).toEqual([]);
+    task.commit('TASK_QUEUED', 'REASON_COMMAND_EXITED');
+    task.start();
+    expect(task.listViolations()).toEqual(['runs-as-written']);
+  },
+);

@@ -96,13 +96,9 @@ export class RunLedger implements TaskRecordListener {
   }
 
   private checkCount(task: StoredTask, runs: readonly Run[]): void {
-    const { history } = task.node;
     // A user who requeues an ended task gives it all its attempts again.
-    const endAt = this.wasRequeued(task)
-      ? history.findLastIndex(({ state }) => isFinal(state))
-      : -1;
-    const latest = new Set(history.slice(endAt + 1).map(({ attemptId }) => attemptId));
-    const counted = endAt < 0 ? runs : runs.filter(({ attempt }) => latest.has(attempt.attemptId));
+    const latest = this.wasRequeued(task) ? listAttemptsSinceEnd(task) : undefined;
+    const counted = runs.filter(({ attempt }) => latest?.has(attempt.attemptId) ?? true);
     const used = this.countUsedAttempts(task, counted);
     const { attempts } = task.request.retry;
     if (used > attempts)
@@ -164,6 +160,18 @@ export class RunLedger implements TaskRecordListener {
   private wasRequeued({ id, array }: StoredTask): boolean {
     return this.requeuedTasks.has(id) || this.requeuedTasks.has(array?.id ?? id);
   }
+}
+
+/** Undefined if the task has never ended. It reads earlier versions, because a history is limited. */
+function listAttemptsSinceEnd({ versions }: StoredTask): Set<string | undefined> | undefined {
+  const findEnd = ({ history }: TaskStateNode) =>
+    history.findLastIndex(({ state }) => isFinal(state));
+  const versionAt = versions.findLastIndex(({ node }) => findEnd(node) >= 0);
+  if (versionAt < 0) return undefined;
+  const entries = versions
+    .slice(versionAt)
+    .flatMap(({ node }) => node.history.slice(findEnd(node) + 1));
+  return new Set(entries.map(({ attemptId }) => attemptId));
 }
 
 function wasStopped({ end, isAskedToStop }: VirtualProcess): boolean {
