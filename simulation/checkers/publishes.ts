@@ -36,10 +36,15 @@ export interface Publish {
   readonly atMs: number;
 }
 
+export interface HeardPublish extends Publish {
+  /** When it was heard: the time of the master's last announcement of receipts, or connection. */
+  readonly informedAtMs: number;
+}
+
 /** What one process of a master had heard at a time when it must have passed all of it on. */
 export interface HeardPublishes {
   readonly master: string;
-  readonly publishes: readonly Publish[];
+  readonly publishes: readonly HeardPublish[];
 }
 
 /** Checks the first two sentences. */
@@ -68,7 +73,8 @@ export function checkHeard(
     const { kind, isInvalid, publishedAtMs, outcomes, answers, routeLosses } = record;
     if (isInvalid && isLossy) continue;
     const lacksOutcomesSince = (sinceMs: number) =>
-      [...outcomes.values()].filter((atMs) => atMs >= sinceMs - ANNOUNCEMENT_MS).length <
+      [...outcomes.values()].filter((atMs) => atMs >= sinceMs - ANNOUNCEMENT_MS).length +
+        countMistakable(record, heard, sinceMs) <
       heard.filter(({ atMs }) => atMs >= sinceMs).length;
     const heardAtMs = heard.map(({ atMs }) => atMs).sort((one, other) => one - other);
     // Comparing from each request on keeps the task of an earlier, unheard one from hiding a loss.
@@ -84,6 +90,28 @@ export function checkHeard(
     if (isLost || isUnanswered)
       violations.report('publish-not-lost', `${describe(record)}; ${master} heard ${heard.length}`);
   }
+}
+
+/**
+ * Counts the requests before `sinceMs` that the master has missed, and whose commit nobody had
+ * announced to it, as when the leader fails in between. It later reads such a receipt, and cannot
+ * tell the next equal request from a late copy of the committed one. The contract excepts that loss,
+ * because the only remedy is to hold a duplicate of every request that a failed leader has just
+ * committed.
+ */
+function countMistakable(
+  { publishedAtMs, outcomes }: PublishRecord,
+  heard: readonly HeardPublish[],
+  sinceMs: number,
+): number {
+  const since = heard.filter(({ atMs }) => atMs >= sinceMs);
+  const informedAtMs = Math.min(...since.map(({ informedAtMs }) => informedAtMs));
+  const missed =
+    publishedAtMs.filter((atMs) => atMs < sinceMs).length - (heard.length - since.length);
+  const unannounced = [...outcomes.values()].filter(
+    (atMs) => atMs > informedAtMs && atMs < sinceMs - ANNOUNCEMENT_MS,
+  );
+  return Math.min(missed, unannounced.length);
 }
 
 function describe({ name, publishedAtMs, outcomes, answers, inDoubt }: PublishRecord): string {

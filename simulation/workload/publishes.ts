@@ -12,6 +12,7 @@ import { treePaths } from '#protocol/znodes/paths.ts';
 import {
   checkHeard,
   checkOutcomes,
+  type HeardPublish,
   type HeardPublishes,
   type Publish,
   type PublishRecord,
@@ -64,8 +65,11 @@ export class PublishWorkload implements Workload {
   private readonly random: SeededRandom;
   private readonly injectsFaults: boolean;
   private readonly records = new Map<string, PublishRecord>();
-  /** By process: when it heard each publish. */
-  private readonly heardAtMs = new Map<MasterActor, Map<Publish, number>>();
+  /** By process: what it has heard, and when. */
+  private readonly heard = new Map<
+    MasterActor,
+    Map<Publish, HeardPublish & { heardAtMs: number }>
+  >();
   /** By payload, of which each publish has its own. */
   private readonly sentAtMs = new WeakMap<Uint8Array, number>();
   private readonly owed: HeardPublishes[] = [];
@@ -139,20 +143,29 @@ export class PublishWorkload implements Workload {
       this.sentAtMs.set(message.payload, world.nowMs);
       publishes.set(message, { record, atMs: world.nowMs });
     };
+    const announcedAtMs = new Map<string, number>();
     world.server.onDelivered = (to, message, queue) => {
+      const { nowMs } = world;
+      if (
+        message.subject === subjects.submissions() &&
+        decode(message.payload).value.type === 'handled'
+      )
+        announcedAtMs.set(to, nowMs);
       const publish = publishes.get(message);
       // The leader's queue group serves only service discovery.
       if (publish === undefined || queue !== undefined) return;
-      const actor = this.nodes.find(({ name }) => name === to)!.process.actor!;
-      this.heardAtMs.set(actor, (this.heardAtMs.get(actor) ?? new Map()).set(publish, world.nowMs));
+      const { actor, connectedAtMs } = this.nodes.find(({ name }) => name === to)!.process;
+      const informedAtMs = Math.max(connectedAtMs, announcedAtMs.get(to) ?? 0);
+      const heard = { ...publish, informedAtMs, heardAtMs: nowMs };
+      this.heard.set(actor!, (this.heard.get(actor!) ?? new Map()).set(publish, heard));
     };
   }
 
   /** Notes that all that this master has heard, also as a standby, must have an outcome. */
   private recordOwed({ name, process }: Master): void {
-    const publishes = [...(this.heardAtMs.get(process.actor!) ?? [])]
-      .filter(([, atMs]) => this.world.nowMs - atMs >= COMMIT_MS)
-      .map(([publish]) => publish);
+    const publishes = [...(this.heard.get(process.actor!)?.values() ?? [])].filter(
+      ({ heardAtMs }) => this.world.nowMs - heardAtMs >= COMMIT_MS,
+    );
     this.owed.push({ master: name, publishes });
   }
 

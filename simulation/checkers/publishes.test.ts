@@ -1,0 +1,27 @@
+/** Shows which loss of an equal request the checker excepts. */
+import { expect, test } from 'vitest';
+import { World } from '../world/world.ts';
+import { checkHeard, type PublishRecord } from './publishes.ts';
+
+test.each([
+  ['missed, and not announced', false, 500, 0],
+  ['missed, and announced', false, 1_020, 1],
+  ['heard, and not announced', true, 500, 1],
+])('a request is lost after an equal one that was %s', (_, isHeard, informedAtMs, violations) => {
+  const record: PublishRecord = {
+    name: 'same',
+    kind: 'plain',
+    isInvalid: false,
+    publishedAtMs: [1_000, 2_000],
+    outcomes: new Map([['first', 1_010]]),
+    answers: new Set(),
+    inDoubt: new Set(),
+    routeLosses: [],
+  };
+  const publishes = record.publishedAtMs
+    .slice(isHeard ? 0 : 1)
+    .map((atMs) => ({ record, atMs, informedAtMs }));
+  const world = new World({ seed: 1 });
+  checkHeard({ master: 'standby', publishes }, false, world.violations);
+  expect(world.violations.found).toHaveLength(violations);
+});
