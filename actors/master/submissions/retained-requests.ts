@@ -68,6 +68,7 @@ export class RetainedRequests {
     copies.delete(request);
     if (copies.size === 0) this.byDigest.delete(request.digest);
     assert(this.all.size > 0 || this.bytes === 0, 'bytes are counted for no request');
+    assert(this.all.size === 0 || this.byDigest.size > 0, 'requests are missing from the index');
   }
 }
 
