@@ -203,6 +203,28 @@ export const masterMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'late-copy-of-another-standby',
+    description: "A standby discards a copy because the leader has called another standby's late.",
+    edits: [
+      {
+        file: 'actors/master/submissions/listener.ts',
+        find: 'isApplied && standby === this.options.masterId',
+        replace: 'isApplied',
+      },
+    ],
+  },
+  {
+    name: 'doubt-as-young-as-its-copy',
+    description: 'A request that the leader has missed passes for the late copy of a recent one.',
+    edits: [
+      {
+        file: 'actors/master/submissions/forwarding.ts',
+        find: 'clock.monotonicMs() - sinceMs',
+        replace: 'clock.monotonicMs() - copies[0]!.heardAtMs',
+      },
+    ],
+  },
+  {
     name: 'retained-requests-not-served',
     description: 'A new leader drops the requests that it retained as a standby.',
     edits: [
