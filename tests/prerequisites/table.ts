@@ -435,6 +435,7 @@ const table = {
       'tests/client/alike/',
       'tests/existing-nats/logins.',
       'tests/cluster/logins.',
+      'tests/hosts/lab/upgrade/',
       'tests/operations/upgrade/logins.',
       'tests/operations/rotation/rotation.w',
     ],

@@ -14,6 +14,7 @@ import { Timeline, waitFor } from '../drill/timeline.ts';
 import { DATA } from '../host.ts';
 import { Lab } from '../lab.ts';
 import { LargeHistory } from './history.ts';
+import { MixedReleases } from './mixed.ts';
 import { Shop } from './shop.ts';
 
 const TIMEOUT_MS = 3_600_000;
@@ -45,6 +46,7 @@ let cluster: DrillCluster;
 let jobs: Jobs;
 let history: LargeHistory;
 let shop: Shop;
+let mixed: MixedReleases;
 
 beforeAll(async () => {
   lab = await Lab.open({ packageFile: (await buildEarlierRelease(PREVIOUS_RELEASE)).packageFile });
@@ -55,6 +57,7 @@ beforeAll(async () => {
   jobs = new Jobs(cluster, timeline);
   history = new LargeHistory(cluster);
   shop = new Shop(cluster);
+  mixed = new MixedReleases(cluster, timeline);
 }, TIMEOUT_MS);
 afterAll(() => lab.close(), TIMEOUT_MS);
 
@@ -68,11 +71,14 @@ test('a busy lab is upgraded, rolled back, upgraded and finalized', {
   await installPreviousRelease();
   await cluster.deployServices();
   await shop.deploy();
+  await mixed.installClients();
   for (const job of LONG_JOBS) await jobs.startHeld(job);
   await useCluster('installed', PREVIOUS_RELEASE);
   const instances = await listInstances();
 
-  timeline.note(await shop.serveDuring('upgrades', upgradeRollBackAndUpgrade));
+  timeline.note(
+    await shop.serveDuring('upgrades', () => mixed.followDuring(upgradeRollBackAndUpgrade)),
+  );
   expect(listRestartedJobs()).toEqual([]);
   expect(await listInstances()).toEqual(instances);
 
@@ -107,6 +113,8 @@ async function upgradeRollBackAndUpgrade(): Promise<void> {
   await run('head', 'head -c 24 /dev/urandom | base64 >passphrase');
   await run('head', 'mesozoo backup save before.backup --passphrase-file passphrase');
   await run('head', 'mesozoo upgrade /mnt/next.tgz --dry-run');
+  await mixed.upgradeOneHost();
+  await mixed.useUnderBothLeaders();
   await runBesideArray('head', 'mesozoo upgrade /mnt/next.tgz');
   await useCluster('upgraded', releaseVersion);
 
