@@ -8,7 +8,7 @@ import { type Command, Option } from 'commander';
 import type { HostView, HostVolumes } from '#protocol/cluster/host-api.ts';
 import { formatVolumeList, formatVolumeName } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { formatMebibytes } from '#protocol/core/format.ts';
+import { formatMebibytes, pluralize } from '#protocol/core/format.ts';
 import { stopCluster } from '#supervisor/children/stop-cluster.ts';
 import type { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { resolveDataDirectory } from '#supervisor/config/options.ts';
@@ -19,7 +19,6 @@ import { cleanUpAfterLeave } from '#supervisor/hosts/leave-cleanup.ts';
 import { isAgentOnly, readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import { listAgents } from '../../core/agent-lookup.ts';
 import type { Context } from '../../core/context.ts';
-import { exitCodes } from '../../core/exit-codes.ts';
 import { addClusterOptions, DATA_OPTION } from '../../core/options.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
@@ -41,11 +40,8 @@ interface LeaveOptions {
 }
 
 export function addLeave(program: Command, deps: CommandDeps): void {
-  const leave = addClusterOptions(
-    program
-      .command('leave')
-      .description('remove a host from the cluster after its tasks have ended'),
-  )
+  const leave = addClusterOptions(program.command('leave'))
+    .description('remove a host from the cluster after its tasks have ended')
     .argument('[host]', 'host name, for operators (default: this host)')
     .option('--now', 'do not wait for running tasks; they are requeued')
     .option('--lose-volumes', "give up the data in the host's volumes; implies --now")
@@ -158,9 +154,8 @@ async function decommissionHost(
     if (host.state !== 'leaving') throw createCancelledError(name);
     reportProgress(formatProgress(host));
   }
-  if (context.json) context.printJson({ name, hasLeft: true });
-  else context.print(`${name} has left, and its key is revoked\n`);
-  return exitCodes.ok;
+  const text = `${name} has left, and its key is revoked\n`;
+  return printResult(context, { name, hasLeft: true }, text);
 }
 
 /** Cancels a leave, and waits until the leading master has ended its drains. */
@@ -227,7 +222,7 @@ function formatProgress({
   problem,
 }: Pick<HostView, 'tasks' | 'problem'>): string | undefined {
   if (problem !== undefined || tasks === 0) return problem;
-  return `waiting for ${tasks} ${tasks === 1 ? 'task' : 'tasks'} to end (--now does not wait; for services, see mesozoo service status)`;
+  return `waiting for ${pluralize(tasks, 'task')} to end (--now does not wait; for services, see mesozoo service status)`;
 }
 
 function onlyChanges(reportProgress: (text: string) => void): (text: string | undefined) => void {
