@@ -10,9 +10,14 @@ const QUIET_INTERVAL_MS = 150;
 const QUIET_SHARE = 0.1;
 const QUIET_CHECKS_MAX = 20;
 
-/** Includes the descendants, also those that have exited. */
+/**
+ * Includes the descendants, also those that have exited. A process with less than a tick would count
+ * as nothing until its exit, so the case that stops it would pay for its start.
+ */
 export function readTreeCpuMs(pid: number): number {
-  return cpuTimeWithChildrenMs(withDescendants([pid]));
+  return withDescendants([pid])
+    .map((one) => Math.max(cpuTimeWithChildrenMs([one]), readOwnCpuMs([one])))
+    .reduce((sum, ms) => sum + ms, 0);
 }
 
 /**
