@@ -371,15 +371,23 @@ export function findRevocableConflict(
   return undefined;
 }
 
+/** A frozen list is one that many tasks may share. */
+const normalizedLists = new WeakMap<object, readonly Dependency[]>();
+
 /** Returns the dependencies in their long form. */
 export function normalizeDependencies({
   dependsOn = [],
-}: Pick<SubmitInput, 'dependsOn'>): Dependency[] {
-  return dependsOn.map((one) =>
-    typeof one === 'string'
-      ? { taskId: one, when: 'finished' }
-      : { ...one, when: one.when ?? 'finished' },
+}: Pick<SubmitInput, 'dependsOn'>): readonly Dependency[] {
+  const known = normalizedLists.get(dependsOn);
+  if (known !== undefined) return known;
+  const list = dependsOn.map(
+    (one): Dependency =>
+      typeof one === 'string'
+        ? { taskId: one, when: 'finished' }
+        : { ...one, when: one.when ?? 'finished' },
   );
+  if (Object.isFrozen(dependsOn)) normalizedLists.set(dependsOn, list);
+  return list;
 }
 
 const requestFields = submitRequest.shape;

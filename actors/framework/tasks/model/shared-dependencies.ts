@@ -22,6 +22,7 @@ export function shareDependencies(holder: { dependsOn?: DependencyList } | undef
   const known = lists.get(digest)?.deref();
   if (known !== undefined) holder.dependsOn = known;
   else {
+    Object.freeze(holder.dependsOn);
     lists.set(digest, new WeakRef(holder.dependsOn));
     collected.register(holder.dependsOn, digest);
   }

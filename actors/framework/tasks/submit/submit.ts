@@ -63,6 +63,8 @@ export function submitTask(
     validateRepeat({ id, digest: hashRequest(before) }, { request, payload });
     return before;
   }
+  // This comes first, because each check below reads a known list much faster than a new one.
+  shareDependencies(request);
   const defaults = deps.admission.admit(entrance, { owner, request, priorityMax }, caller);
   // A task can depend only on existing tasks, so the only possible cycle is through the id derived
   // from its own key.
@@ -73,7 +75,6 @@ export function submitTask(
     deps.getRecordBytesMax(),
   );
   validateDependencies(taskStore, request);
-  shareDependencies(request);
   lifecycle.leases.requireLive({ request });
   taskStore.liveLimit.requireRoom(owner, request, usesReserve);
   const atMs = clock.wallMs();
