@@ -17,7 +17,11 @@ export async function loadScript(path: string): Promise<Buffer> {
   const { stdout } = await promisify(execFile)(
     process.execPath,
     [join(root, 'scripts/bundle-web.ts'), path],
-    { encoding: 'buffer', maxBuffer: Infinity, env: {} },
+    {
+      encoding: 'buffer',
+      maxBuffer: Infinity,
+      env: { LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH },
+    },
   );
   return stdout;
 }
