@@ -92,6 +92,8 @@ test.each([
   'echo ${1} ${#} ::: a',
   'grep -P [a-z]{1}\\d{1}a{2} ::: a',
   'format {0}-{1} ::: a',
+  'format {1}-{0} ::: a',
+  'grep -E ^.{1}x ::: a',
 ])('%s is accepted', (line) => {
   expect(() => extractArray(line.split(' '), {})).not.toThrow();
 });

@@ -101,8 +101,9 @@ function refuseParallelSyntax(
   const separator = words.find((word) => /^(::::\+?|:::\+)$/.test(word));
   if (separator !== undefined)
     throw new InvalidArgumentError(`${separator} is not supported: use --each FILE, or one :::`);
-  // In `${1}`, `[a-z]{1}`, `\d{1}` and `{0} {1}`, the braces belong to another language.
-  const [placeholder] = /(?<![$\])]|\\\w|\{0\}.*)\{([#%]|1[./]{0,2})\}/.exec(line) ?? [];
+  // In `${1}`, `[a-z]{1}`, `\d{1}`, `^.{1}` and beside `{0}`, the braces belong to another language.
+  const [placeholder] =
+    /(?<![$\])]|\\\w|\^\.|\{0\}.*)\{([#%]|1[./]{0,2})\}(?!.*\{0\})/.exec(line) ?? [];
   if (hasValues && placeholder !== undefined)
     throw new InvalidArgumentError(
       `${placeholder} is not supported: write {} for the value, or $MESOZOO_INDEX for its number`,

@@ -67,6 +67,7 @@ test.each<[Command, string, RegExp]>([
   [{ command: 'echo $(({}))' }, 'a[$(b)]', /part of code/],
   [{ argv: ['ssh', 'host', 'wc', '{}'] }, 'a;b', /part of code/],
   [{ command: 'sudo -u ada ssh host wc {}' }, 'a;b', /part of code/],
+  [{ command: 'nice -n 5 timeout -k 1 9s ssh host wc {}' }, 'a;b', /part of code/],
   [{ argv: ['sshpass', '-e', '/usr/bin/ssh', 'host', 'wc', '{}'] }, 'a;b', /part of code/],
   [{ command: 'seq 2 | xargs -n1 sh -c "echo {}"' }, 'a;b', /part of code/],
   [{ argv: ['python3', '-c', 'open("{}")'] }, 'a"b', /part of code/],
@@ -80,6 +81,10 @@ test.each<[Command, string, RegExp]>([
 test.each<[Command, string]>([
   [{ command: 'python3 main.py eval -c conf/{} >{.}.log' }, 'a b'],
   [{ command: 'sudo rsync -ave ssh {} host:' }, 'a b'],
+  [{ command: 'sudo journalctl -u ssh --since {}' }, '1 hour ago'],
+  [{ command: 'timeout 5 grep -c ssh {}' }, 'a b'],
+  [{ command: 'python3 -I t.py -c conf/{}.yaml' }, 'a b'],
+  [{ command: 'perl -W t.pl -e x{}' }, 'a b'],
   [{ command: 'ssh {} uptime' }, 'ada@host-1'],
   [{ argv: ['python3', '-c', 'print({})'] }, '0.5'],
   [{ argv: ['sh', '-c', 'wc "$1"', 'sh', '{}'] }, 'a b'],
