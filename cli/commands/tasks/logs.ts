@@ -73,17 +73,22 @@ Examples:
         `mesozoo: this is a retry; the other elements are in the logs of task ${sanitize(await abbreviateTaskIds(context.connection, earlier))}`,
       );
     const printed: Promise<boolean>[] = [];
-    for await (const task of iterateSelectedTasks(context.connection, selection, options)) {
-      const previous = printed.at(-1) ?? Promise.resolve();
-      const turn = new PrintingTurn(previous, () => waitForReader(context));
-      // The output of a live task is printed as it comes, so only ended ones are read ahead.
-      const readsAhead = isArray && isFinal(task.state);
-      if (!readsAhead) await turn.begin();
-      const printing = printOutput(context, task, options, turn, isArray);
-      // An error is thrown where this or a later element is awaited.
-      printing.catch(() => undefined);
-      printed.push(printing);
-      if (!readsAhead || printed.length % READ_BATCH_SIZE === 0) await printing;
+    try {
+      for await (const task of iterateSelectedTasks(context.connection, selection, options)) {
+        const previous = printed.at(-1) ?? Promise.resolve();
+        const turn = new PrintingTurn(previous, () => waitForReader(context));
+        // The output of a live task is printed as it comes, so only ended ones are read ahead.
+        const readsAhead = isArray && isFinal(task.state);
+        if (!readsAhead) await turn.begin();
+        const printing = printOutput(context, task, options, turn, isArray);
+        // An error is thrown where this or a later element is awaited.
+        printing.catch(() => undefined);
+        printed.push(printing);
+        if (!readsAhead || printed.length % READ_BATCH_SIZE === 0) await printing;
+      }
+    } finally {
+      // If the listing fails, the elements that were read ahead precede its error.
+      await Promise.allSettled(printed);
     }
     if (printed.length === 0) context.report(`No matching run of ${word} was found.`);
     return (await Promise.all(printed)).every(Boolean) ? exitCodes.ok : exitCodes.failed;
@@ -135,8 +140,8 @@ async function printOutput(
     untilEnd: options.follow === true,
     rank: options.rank,
     attempt: options.try,
-    // A task that has waited for its turn may have changed since it was listed.
-    ...(!turn.hasBegun && { known: task }),
+    // A live task may have changed since it was listed, and so may any that has waited behind one.
+    ...(!turn.hasBegun && options.follow !== true && { known: task }),
   };
   const printChunk = (stream: Stream, bytes: Uint8Array) => {
     if (needsHeading) context.report(`==> ${number} <==`);

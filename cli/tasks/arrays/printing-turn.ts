@@ -32,9 +32,10 @@ export class PrintingTurn {
     return this.heldBytes > READ_AHEAD_BYTES ? this.begin() : undefined;
   };
 
-  /** Waits for the turn, and prints what is held. */
+  /** Waits for the turn and for a slow reader, and prints what is held. */
   async begin(): Promise<void> {
     await this.previous;
+    await this.waitForPrinter();
     this.hasBegun = true;
     for (const write of this.held.splice(0)) write();
   }
