@@ -371,8 +371,12 @@ export function findRevocableConflict(
   return undefined;
 }
 
-/** A frozen list is one that many tasks may share. */
 const normalizedLists = new WeakMap<object, readonly Dependency[]>();
+
+/** Spares `normalizeDependencies` the work for a list that many tasks share, and that keeps its value. */
+export function cacheNormalized(dependsOn: NonNullable<SubmitInput['dependsOn']>): void {
+  normalizedLists.set(dependsOn, normalizeDependencies({ dependsOn }));
+}
 
 /** Returns the dependencies in their long form. */
 export function normalizeDependencies({
@@ -380,14 +384,12 @@ export function normalizeDependencies({
 }: Pick<SubmitInput, 'dependsOn'>): readonly Dependency[] {
   const known = normalizedLists.get(dependsOn);
   if (known !== undefined) return known;
-  const list = dependsOn.map(
+  return dependsOn.map(
     (one): Dependency =>
       typeof one === 'string'
         ? { taskId: one, when: 'finished' }
         : { ...one, when: one.when ?? 'finished' },
   );
-  if (Object.isFrozen(dependsOn)) normalizedLists.set(dependsOn, list);
-  return list;
 }
 
 const requestFields = submitRequest.shape;

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { OwnerCounts } from '#actors/shared/auth/shared-limit.ts';
 import { isShareable, weighRepeated } from '#protocol/tasks/dependency-weight.ts';
-import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import { cacheNormalized, type TaskRequest } from '#protocol/tasks/task-request.ts';
 
 export type DependencyList = TaskRequest['dependsOn'];
 
@@ -20,9 +20,10 @@ export function shareDependencies(holder: { dependsOn?: DependencyList } | undef
   if (holder?.dependsOn === undefined || !isShareable(holder.dependsOn)) return;
   const digest = createHash('sha256').update(JSON.stringify(holder.dependsOn)).digest('base64');
   const known = lists.get(digest)?.deref();
-  if (known !== undefined) holder.dependsOn = known;
-  else {
-    Object.freeze(holder.dependsOn);
+  if (known !== undefined) {
+    holder.dependsOn = known;
+    cacheNormalized(known);
+  } else {
     lists.set(digest, new WeakRef(holder.dependsOn));
     collected.register(holder.dependsOn, digest);
   }
