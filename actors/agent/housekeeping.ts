@@ -100,6 +100,7 @@ export class Housekeeping {
 
   endTurn(): void {
     const { clock, attempts, lender } = this.deps;
+    this.diskGuard.endTurn();
     if (this.lending !== undefined || !lender.isActive) return;
     const monitor = this.monitor.copy();
     const sample = () => {

@@ -156,3 +156,50 @@ test('a large result stays while the disk has space', () => {
   world.run(700_000);
   expect(world.processes.removed).toEqual([]);
 });
+
+test('a runaway that fills the disk at once is stopped, whatever took space before its launch', () => {
+  const { world, launch, getLast, countFreeBytes } = start();
+  world.run(60_000);
+  world.processes.sandboxBytes.set('another program', 19_000 * MIB);
+  launch('runaway.1');
+  world.processes.sandboxBytes.set('runaway.1', countFreeBytes());
+  world.run(2000);
+  expect(getLast('runaway.1')?.reason).toBe('REASON_CONTAINER_LIMITATION_DISK');
+});
+
+test('a runaway is stopped although it fills the disk between a measurement and its result', () => {
+  const { world, launch, getLast, countFreeBytes } = start();
+  const { processes } = world;
+  launch('runaway.1');
+  const measure = processes.measureSandboxes.bind(processes);
+  vi.spyOn(processes, 'measureSandboxes').mockImplementationOnce((names, measured) =>
+    measure(names, (bytes) => {
+      const sizes = new Map(bytes);
+      processes.sandboxBytes.set('runaway.1', countFreeBytes());
+      measured(sizes);
+    }),
+  );
+  processes.sandboxBytes.set('another program', 5000 * MIB);
+  world.run(10_000);
+  expect(getLast('runaway.1')?.reason).toBe('REASON_CONTAINER_LIMITATION_DISK');
+});
+
+test('an old task that fills a small disk at once is stopped, and no larger one', () => {
+  const { world, launch, getLast, countFreeBytes } = start();
+  launch('large.1', 14_500);
+  launch('runaway.1');
+  world.run(300_000);
+  world.processes.sandboxBytes.set('runaway.1', countFreeBytes());
+  world.run(2000);
+  expect(getLast('runaway.1')?.reason).toBe('REASON_CONTAINER_LIMITATION_DISK');
+  expect(getLast('large.1')?.state).toBe('TASK_RUNNING');
+});
+
+test('no task is stopped while the disk stays full because of another program', () => {
+  const { world, launch, write, getLast } = start();
+  launch('large.1', 12_000);
+  world.run(60_000);
+  write({ 'large.1': 20, 'another program': 200 });
+  world.run(600_000);
+  expect(getLast('large.1')?.state).toBe('TASK_RUNNING');
+});

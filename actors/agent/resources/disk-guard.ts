@@ -7,7 +7,7 @@
  * So an attempt is stopped only for its measured growth.
  */
 
-import { MIB } from '#protocol/core/units.ts';
+import { GIB, MIB } from '#protocol/core/units.ts';
 import type { Clock, Timer } from '../../ports/actor.ts';
 import type { Processes } from '../../ports/processes.ts';
 import type { DiskSpace, TaskFiles } from '../../ports/task-files.ts';
@@ -23,6 +23,8 @@ const CHECK_MIN_MS: number = 50;
 const CHECK_MAX_MS: number = 1_000;
 /** Measuring begins this long before space would be low at the present rate. */
 const MEASURE_AHEAD_MS: number = 5_000;
+/** It begins at least this far ahead, because a burst could fill a small disk before it has a size. */
+const MEASURE_AHEAD_BYTES: number = GIB;
 /** The time that it takes to check again, to measure and to stop a writer. */
 const STOP_AHEAD_MS: number = 150;
 /** With less than this share of the headroom, there is no time to stop one writer after another. */
@@ -30,6 +32,10 @@ const LAST_SHARE: number = 1 / 4;
 /** The sandboxes are measured again when this share of the free space is gone, or after this time. */
 const MEASURE_AFTER_SHARE: number = 1 / 8;
 const MEASURE_AFTER_MS: number = 60_000;
+/** With less free space than this, the disk is full. The agent's reserve is smaller. */
+const FULL_BYTES: number = 8 * MIB;
+/** A full disk shows no change, although the last measurement may have missed its cause. */
+const MEASURE_FULL_AFTER_MS: number = 5_000;
 /** At its first measurement, all that an attempt of this age has written counts as growth. */
 const NEW_MS: number = 10_000;
 /** Enough of a stopped attempt's output to show what it was doing. */
@@ -52,7 +58,7 @@ interface Reading {
 
 interface SandboxSize {
   readonly bytes: number;
-  /** The growth since the previous measurement. */
+  /** The growth since the previous measurement, or the last one of a disk that was not full. */
   readonly grownBytes: number;
   /** The growth since space began to run low. */
   readonly takenBytes: number;
@@ -61,6 +67,8 @@ interface SandboxSize {
 interface Measurement extends Reading {
   /** The size of each running attempt's sandbox. Undefined if there was no need to measure. */
   readonly sizes?: ReadonlyMap<Attempt, SandboxSize>;
+  /** The free space at the start of the time that `grownBytes` covers. */
+  readonly startFreeBytes?: number;
 }
 
 export class DiskGuard {
@@ -69,6 +77,7 @@ export class DiskGuard {
   private measured: Measurement | undefined;
   private isMeasuring: boolean = false;
   private timer: Timer | undefined;
+  private attemptCount: number = 0;
 
   constructor(deps: DiskGuardDeps) {
     this.deps = deps;
@@ -93,8 +102,16 @@ export class DiskGuard {
     if (this.isMeasuring) return;
     // One jump, as when a task preallocates a file, says nothing about what follows.
     const steadyBytesPerMs = Math.min(bytesPerMs, before.bytesPerMs);
-    if (freeBytes - bytesPerMs * MEASURE_AHEAD_MS >= space.lowBytes) this.measured = reading;
+    const aheadBytes = Math.max(MEASURE_AHEAD_BYTES, bytesPerMs * MEASURE_AHEAD_MS);
+    if (freeBytes - aheadBytes >= space.lowBytes) this.measured = reading;
     else if (this.isMeasurementDue(reading)) this.measure(reading, steadyBytesPerMs);
+  }
+
+  /** Checks before a launch, so that the new attempt is compared only with what is lost after it. */
+  endTurn(): void {
+    const { size } = this.deps.attempts;
+    if (size > this.attemptCount) this.check();
+    this.attemptCount = size;
   }
 
   stop(): void {
@@ -115,9 +132,10 @@ export class DiskGuard {
     return bytes;
   }
 
-  private isMeasurementDue({ atMs, freeBytes }: Reading): boolean {
-    const { measured } = this;
-    if (measured?.sizes === undefined || atMs - measured.atMs >= MEASURE_AFTER_MS) return true;
+  private isMeasurementDue(reading: Reading): boolean {
+    const [{ measured }, { atMs, freeBytes }] = [this, reading];
+    const afterMs = isFull(reading) ? MEASURE_FULL_AFTER_MS : MEASURE_AFTER_MS;
+    if (measured?.sizes === undefined || atMs - measured.atMs >= afterMs) return true;
     const stepBytes = Math.max(MIB, measured.freeBytes * MEASURE_AFTER_SHARE);
     return Math.abs(measured.freeBytes - freeBytes) >= stepBytes;
   }
@@ -126,18 +144,19 @@ export class DiskGuard {
     const { processes, attempts, files } = this.deps;
     const running = [...attempts.live()].filter(({ started }) => started !== undefined);
     const onMeasured = (bytes: ReadonlyMap<string, number>): void => {
-      const before = this.measured ?? reading;
+      const before: Measurement = this.measured ?? reading;
       const sizes = new Map<Attempt, SandboxSize>();
       for (const attempt of running) {
         const size = bytes.get(attempt.attemptId);
         if (size !== undefined) sizes.set(attempt, this.compare(attempt, size, before));
       }
+      const startFreeBytes = (isFull(before) && before.startFreeBytes) || before.freeBytes;
       // On a busy host, the sizes are much later than the reading. What they already include must
       // not count again at the next measurement, as space that something else has taken.
       const { freeBytes } = files!.measureDisk() ?? reading;
-      this.measured = { ...reading, freeBytes, sizes };
+      this.measured = { ...reading, freeBytes, sizes, startFreeBytes };
       this.isMeasuring = false;
-      this.stopFillers(sizes, before.freeBytes - reading.freeBytes, bytesPerMs);
+      this.stopFillers(sizes, startFreeBytes - reading.freeBytes, bytesPerMs);
     };
     this.isMeasuring = true;
     const names = running.map(({ attemptId }) => attemptId);
@@ -148,16 +167,17 @@ export class DiskGuard {
   private compare(attempt: Attempt, bytes: number, before: Measurement): SandboxSize {
     const { clock, attempts } = this.deps;
     const isNew = attempts.runner.getAgeMs(attempt) <= clock.monotonicMs() - before.atMs + NEW_MS;
-    const previous = before.sizes?.get(attempt) ?? { bytes: isNew ? 0 : bytes, takenBytes: 0 };
+    const initial: SandboxSize = { bytes: isNew ? 0 : bytes, grownBytes: 0, takenBytes: 0 };
+    const previous = before.sizes?.get(attempt) ?? initial;
     const change = bytes - previous.bytes;
     return {
       bytes,
-      grownBytes: Math.max(0, change),
+      grownBytes: Math.max(0, (isFull(before) ? previous.grownBytes : 0) + change),
       takenBytes: Math.max(0, previous.takenBytes + change),
     };
   }
 
-  /** `lostBytes` is how much free space the disk has lost since the previous measurement. */
+  /** `lostBytes` is how much free space the disk has lost in the time that `grownBytes` covers. */
   private stopFillers(
     sizes: ReadonlyMap<Attempt, SandboxSize>,
     lostBytes: number,
@@ -208,6 +228,11 @@ function findFillers(
       grownBytes >= growing[0]![1].grownBytes / 2 &&
       Math.min(takenBytes, getUnrequestedBytes(attempt, bytes)) > Math.max(MIB, freeBytes),
   );
+}
+
+/** Nothing can grow on a full disk, so the growth that has filled it keeps counting. */
+function isFull({ freeBytes }: Reading): boolean {
+  return freeBytes < FULL_BYTES;
 }
 
 function getUnrequestedBytes(attempt: Attempt, bytes: number): number {
