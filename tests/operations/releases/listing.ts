@@ -45,6 +45,14 @@ export async function takeListing(run: Run, all: readonly Contents[]): Promise<L
 
 export async function runCommands(run: Run, commands: readonly string[]): Promise<Listing> {
   const listing: Listing = {};
-  for (const command of commands) listing[command] = await run(command);
+  for (const command of commands) listing[command] = await read(run, command);
   return listing;
+}
+
+/** A command gives up after ten seconds, for which a busy test host may stall a whole cluster. */
+function read(run: Run, command: string): Promise<string> {
+  return run(command).catch((error: Error) => {
+    if (!/request to \S+ timed out/.test(error.message)) throw error;
+    return run(command);
+  });
 }
