@@ -1,7 +1,8 @@
-/** The secret that all adapters of one Kubernetes cluster share. */
+/** The secret that all adapters of one Kubernetes cluster share. It may be any bytes. */
 import { createCipheriv, createDecipheriv, createHash, createHmac, randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { decodeVerbatim } from '../../../runtime/basics/user-text.ts';
 import { FatalError } from './errors.ts';
 
 /** Names the format. The byte never occurs in UTF-8, so the quorum always replies in base64. */
@@ -18,7 +19,7 @@ export function loadLogin(file: string) {
     writeFileSync(file, `${randomBytes(32).toString('hex')}\n`, { flag: 'wx', flush: true });
     console.error(`Created the login ${file}. Keep a copy: the data cannot be read without it.`);
   }
-  const secret = readFileSync(file, 'utf8').trim();
+  const secret = decodeVerbatim(readFileSync(file), file, /./gs).trim();
   if (secret.length < 32 || statSync(file).mode & 0o077)
     throw new FatalError(`the login ${file} needs 32 characters or more, and mode 600`);
   const derive = (purpose: string) => createHmac('sha256', secret).update(purpose).digest();

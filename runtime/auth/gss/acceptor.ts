@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import type { KerberosSettings } from '#actors/coord/api/zookeeper/config/settings.ts';
 import type { Gss, GssContext } from '#actors/ports/actor.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { findEncoding } from '../../basics/user-text.ts';
 import { GssError, type GssLibrary, type Handle, loadGssLibrary } from './library.ts';
 
 export interface ServiceKey {
@@ -24,8 +25,7 @@ export function openGss({ principal, keytab }: ServiceKey, settings: KerberosSet
   const { configPath, needsDefaultRealm } = settings;
   const file = configPath ?? "this host's krb5.conf";
   const defaultRealm = withConfigErrors(`java.security.krb5.conf: ${file}`, () => {
-    // The library would ignore an unreadable file and fail later with a misleading error.
-    if (configPath !== undefined) readFileSync(configPath);
+    if (configPath !== undefined) checkConfigFile(configPath);
     return loadGssLibrary(configPath).defaultRealm();
   });
   if (needsDefaultRealm && defaultRealm === undefined)
@@ -38,6 +38,14 @@ export function openGss({ principal, keytab }: ServiceKey, settings: KerberosSet
     defaultRealm: defaultRealm ?? '',
     accept: () => new AcceptorContext(library, credential),
   };
+}
+
+/** The library skips what it cannot read, and fails later with a misleading error. */
+function checkConfigFile(path: string): void {
+  const bytes = readFileSync(path);
+  // A UTF-8 mark hides only the first line, which is harmless if that is empty or a comment.
+  if (findEncoding(bytes) !== 'UTF-8' || /^\uFEFF[ \t]*[^\s#;]/.test(bytes.toString()))
+    throw new Error('MIT Kerberos cannot read a byte order mark; save it as UTF-8 without one');
 }
 
 const configError = (message: string, cause?: unknown) =>

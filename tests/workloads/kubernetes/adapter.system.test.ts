@@ -204,6 +204,16 @@ test('it refuses a root of another login, an open root, and a login that others 
   await expectRefusal({ ...options, args: ['--login', login] }, 'mode 600');
 });
 
+test('a login that was saved as UTF-16 opens the same root', async () => {
+  const login = join(getCluster().directory, 'saved-login');
+  await openAdapter('saved', 'a');
+  const secret = readFileSync(join(getCluster().directory, 'mesozoo/kubernetes-login'), 'utf8');
+  writeFileSync(login, `\uFEFF${secret.trim()}\r\n`, { encoding: 'utf16le', mode: 0o600 });
+  const args = ['--root', '/saved', '--login', login];
+  const { program } = await openAdapter('saved', 'b', { args });
+  expect(program.output).toContain('Serving /saved');
+});
+
 test('the log continues beyond 32 bits, and past the turn of a dead adapter', async () => {
   const adapter = await openAdapter('long', 'a');
   await adapter.put('/old', '1');

@@ -122,6 +122,14 @@ describe('Kerberos', () => {
     writeFileSync(path, zooCfg(realm.jaas('Server', SERVER, keytab())));
     expect(() => readZooCfgFile(path)).toThrow(message);
   });
+
+  it.each(['utf8', 'utf16le'] as const)('a krb5.conf in %s with a mark is refused', (form) => {
+    const [path, marked] = [join(realm.directory, 'zoo.cfg'), join(realm.directory, 'marked')];
+    writeFileSync(marked, `\uFEFF[libdefaults]\ndefault_realm = ${REALM}\n`, form);
+    const jaas = realm.jaas('Server', SERVER, realm.keytab(SERVER));
+    writeFileSync(path, zooCfg(jaas).replace(realm.configPath, marked));
+    expect(() => readZooCfgFile(path)).toThrow(`${marked}: MIT Kerberos cannot read a byte order`);
+  });
 });
 
 /** Starts a TCP proxy that captures the SASL tokens that a client sends. */

@@ -85,3 +85,10 @@ test("a helper runs for each pull, without the cluster's secrets", async () => {
   await readLogin('app');
   expect(readFileSync(runs, 'utf8')).toBe('get\nget\n');
 });
+
+test('an empty config.json has no logins, and one in another encoding is refused', async () => {
+  writeFileSync(join(directory, 'config.json'), '\n');
+  expect((await findLogin('own.test/a')).headers).toBeUndefined();
+  writeFileSync(join(directory, 'config.json'), '{"currentContext":"büro"}', 'latin1');
+  await expect(findLogin('own.test/a')).rejects.toThrow('config.json is not UTF-8 text: line 1');
+});

@@ -56,12 +56,14 @@ export async function findLogin(
   return { headers: stored, ...(await runningHelpers.get(key)!) };
 }
 
+/** An empty file has no settings, as for Docker. */
 function readConfig() {
   const directory = process.env.DOCKER_CONFIG || join(getHomeDirectory(), '.docker');
   const file = join(directory, 'config.json');
   return readFile(file)
-    .then((bytes) => JSON.parse(decodeText(bytes, file)))
-    .catch(({ code }: NodeJS.ErrnoException) => {
+    .then((bytes) => JSON.parse(decodeText(bytes, file).trim() || '{}'))
+    .catch(({ code, message }: NodeJS.ErrnoException) => {
+      if (code === 'BAD_ARGUMENT') throw new EngineError(message);
       // EACCES: HOME belongs to another account, so it has no credentials for this one.
       if (code === 'ENOENT' || code === 'EACCES') return undefined;
       // Omit the parser's message, which would quote the credentials.

@@ -33,6 +33,11 @@ test('the option precedes the variables, and those the current context', () => {
   expect(choose()).toBe('/a');
 });
 
+test.each(['utf8', 'utf16le'] as const)('config.json may be %s with a byte order mark', (form) => {
+  writeFileSync(join(data, 'config.json'), '\uFEFF{"currentContext":"b"}\r\n', form);
+  expect(choose()).toBe('/b');
+});
+
 test('no context takes an agent away from its containers', () => {
   write('sandboxes/task.1/container/started', {});
   expect(choose()).toBe('/var/run/docker.sock');

@@ -1,10 +1,11 @@
 /** Chooses the socket of the agent's engine. */
 import { createHash } from 'node:crypto';
-import { accessSync, constants, existsSync, globSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { anyText, parseChecked, record } from '#protocol/core/checks.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
-import { succeeds, tryReadText } from '#runtime/basics/try-read.ts';
+import { succeeds, tryRead, tryReadText } from '#runtime/basics/try-read.ts';
+import { decodeText } from '#runtime/basics/user-text.ts';
 import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
 import { CLOSED_VOLUMES } from '../../host/closed-volumes.ts';
 
@@ -49,7 +50,8 @@ function toPath(url = ''): string | undefined {
 function findContextSocket(env: NodeJS.ProcessEnv): string | undefined {
   const directory = env.DOCKER_CONFIG || join(getHomeDirectory(), '.docker');
   if (!isOwn(directory)) return undefined;
-  const read = (path: string) => tryReadText(join(directory, path)) ?? '';
+  const read = (path: string) =>
+    tryRead(() => decodeText(readFileSync(join(directory, path)), path)) ?? '';
   const name =
     env.DOCKER_CONTEXT || parseChecked(read('config.json'), clientConfig)?.currentContext;
   if (!name) return undefined;
