@@ -248,11 +248,16 @@ export class PublishWorkload implements Workload {
     return { delayMs: Math.min(random.between(0, msMax), Math.max(0, allowedMs)) };
   }
 
-  /** A master that has just connected takes the lost request for the late copy of any earlier one. */
-  private recordRouteLoss({ routeLosses }: PublishRecord): void {
+  /**
+   * A master that has just connected takes the lost request for the late copy of any earlier one.
+   * A task that has just been held may have had no request of its own, and then stands for this one.
+   */
+  private recordRouteLoss({ routeLosses, outcomes, inDoubt }: PublishRecord): void {
     const { nowMs } = this.world;
     const hasJoined = this.nodes.some(({ process }) => nowMs - process.connectedAtMs < LATE_MS);
-    routeLosses.push({ fromMs: hasJoined ? 0 : nowMs, toMs: nowMs + LATE_MS });
+    const heldAtMs = [...inDoubt].map((id) => outcomes.get(id)!);
+    const fromMs = Math.min(nowMs, ...heldAtMs.filter((atMs) => nowMs - atMs < LATE_MS));
+    routeLosses.push({ fromMs: hasJoined ? 0 : fromMs, toMs: nowMs + LATE_MS });
   }
 
   private getRecord(name: string, kind: PublishRecord['kind'], isInvalid: boolean): PublishRecord {
