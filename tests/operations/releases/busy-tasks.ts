@@ -1,13 +1,12 @@
 /** Batch tasks that are under way when a cluster is killed. After a reboot, they end at once. */
 import type { TaskView } from '#protocol/tasks/task-views.ts';
-import { type Run, TASK } from './contents.ts';
+import { type Run, TASK, waitForState } from './contents.ts';
 
 export const ELEMENTS = 80;
 const SLEEP = 'sleep 100000';
 const UNTIL_REBOOT = `'[ ! -e /run/busy ] || ${SLEEP}'`;
 const submit = (name: string) => `mesozoo submit --detach --name busy-${name} ${TASK}`;
-const waitFor = (name: string, state: string) =>
-  `until mesozoo ps --name busy-${name} --state ${state} --json | grep -q taskId; do sleep 0.2; done`;
+const waitFor = (name: string, state: string) => waitForState(`busy-${name}`, state);
 
 /** Leaves one task running, one being killed, and with several agents a gang. */
 export async function startBusyTasks(hosts: readonly Run[], agents: number): Promise<void> {

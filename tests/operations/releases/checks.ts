@@ -6,6 +6,7 @@ import { compareListings, isInBackup } from './comparison.ts';
 import {
   type Contents,
   hasNamedSecrets,
+  hasRequeues,
   INPUTS,
   planWeb,
   type Run,
@@ -122,6 +123,7 @@ async function runWaitingWork(
     ...(!isRestored && { reader: 'kept\nproduced' }),
     ...(contents.hasLogins && { owned: 'nobody' }),
     ...(hasNamedSecrets(contents) && { named: 'named' }),
+    ...(hasRequeues(contents) && { 'held-again': '1', 'held-word': '<a  $b>' }),
   }).map(([name, output]) => ({ task: `${name}-${tag}`, output }));
   const tasks = outputs.map(({ task }) => task);
   await run(`mesozoo role set paused-${tag} --tasks-max 10

@@ -31,8 +31,11 @@ const LATER_PERMISSIONS = {
 export const toTag = (release: string) => `v${release.split('.', 2).join('-')}`;
 export const isSince = (first: string, release: string) => !isOlderRelease(release, first);
 export const hasNamedSecrets = ({ clusterVersion }: Contents) => isSince('1.4.0', clusterVersion);
+export const hasRequeues = ({ release }: Contents) => isSince('1.5.0', release);
 export const formatLogin = (user: string, password = `$(mesozoo user password ${user})`) =>
   `MESOZOO_NATS=nats://${user}:${password}@127.0.0.1:4222`;
+export const waitForState = (name: string, state: string) =>
+  `until mesozoo ps --name ${name} --state ${state} --json | grep -q taskId; do sleep 0.2; done`;
 
 export async function createContents(run: Run, contents: Contents): Promise<void> {
   const steps = [storeZnodes, storeAccess, storeEndedTasks, storeWaitingTasks, storeServices];
@@ -61,14 +64,17 @@ function storeAccess(tag: string, { release, clusterVersion, hasLogins }: Conten
   if (release === '1.2.0' && clusterVersion === release)
     permissions.push(`mesozoo grant ada-${tag} image-user`);
   const limits = isSince('1.3.0', release) ? '--timeout-max 7d --maximum-per-user cpus=2' : '';
+  const [wait, format] = isSince('1.5.0', release)
+    ? ['--unreachable-seconds 5m', '--format ntfy']
+    : ['', ''];
   return `mesozoo policy drf
     mesozoo role set team-${tag} --weight 7 --guarantee cpus=0.1 --maximum 50% --priority 2 ${limits}
-    mesozoo role set paused-${tag} --tasks-max 0
+    mesozoo role set paused-${tag} --tasks-max 0 ${wait}
     mesozoo user add ada-${tag} --account nobody --group lab-${tag}
     ${hasLogins ? `mesozoo user password ada-${tag} --renew` : ''}
     mesozoo grant @lab-${tag} manage --role team-${tag}
     ${permissions.join('\n')}
-    ${isSince('1.4.0', clusterVersion) ? 'mesozoo status webhook http://127.0.0.1:9/hook' : ''}`;
+    ${isSince('1.4.0', clusterVersion) ? `mesozoo status webhook http://127.0.0.1:9/hook ${format}` : ''}`;
 }
 
 function storeEndedTasks(tag: string, { hasLogins }: Contents): string {
@@ -86,8 +92,18 @@ function storeWaitingTasks(tag: string, contents: Contents): string {
   const paused = `--queue paused-${tag}`;
   const named = `echo named | mesozoo secret set ${tag}/password
     ${submit('named')} --hold --secret NAMED=secret:${tag}/password -- 'echo $NAMED'`;
+  const requeued = `mesozoo role set paused-${tag} --tasks-max 1
+    ${submit('held-again')} ${paused} --unreachable-seconds 90 \
+      -- '[ -n "$MESOZOO_RESTARTS" ] || sleep 100000; echo $MESOZOO_RESTARTS'
+    ${waitForState(`held-again-${tag}`, 'running')}
+    mesozoo role set paused-${tag} --tasks-max 0
+    mesozoo requeue held-again-${tag}
+    ${waitForState(`held-again-${tag}`, 'queued')}
+    mesozoo hold held-again-${tag}
+    ${submit('held-word')} --hold -- 'echo "<{}>"' ::: 'a  $b'`;
   // Neither schedule is overdue at a later date: one skips what it has missed, and one is paused.
-  return `${submit('held')} --hold ${WITH_INPUTS} -- '${PRINT_INPUTS}'
+  return `${hasRequeues(contents) ? requeued : ''}
+    ${submit('held')} --hold ${WITH_INPUTS} -- '${PRINT_INPUTS}'
     ${submit('blocked')} --depends-on held-${tag} ${WITH_INPUTS} -- '${PRINT_INPUTS}'
     ${submit('queued')} ${paused} --array 1-3 ${WITH_INPUTS} -- '${PRINT_INPUTS}'
     ${submit('reader')} --hold --volume notes-${tag}:notes --depends-on ended-${tag} \

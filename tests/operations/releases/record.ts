@@ -71,9 +71,9 @@ async function recordIfMissing(
 
 async function recordNewCluster(host: IsolatedHost): Promise<void> {
   const contents = { release, clusterVersion: release, hasLogins: true };
-  // Release 1.5 has deleted this spelling, and must still read it.
-  const anonymous = isSince('1.5.0', release) ? '' : '--anonymous auto';
-  const settings = hasSettings ? `--agents ${agents} --attributes rack:r1 ${anonymous}` : '';
+  // Release 1.5 has deleted the spelling `auto`, and must still read it.
+  const access = isSince('1.5.0', release) ? '--zookeeper-accounts nobody' : '--anonymous auto';
+  const settings = hasSettings ? `--agents ${agents} --attributes rack:r1 ${access}` : '';
   // Without .mesozoo, a package that runs as root would keep its data in /var/lib.
   await host.run(`mkdir -m 711 .mesozoo; ${START} --coords 1 ${settings}`);
   await createContents(host.run, contents);
