@@ -398,4 +398,16 @@ describe('preemption', () => {
     world.run(15_000);
     expect(world.status.state).toBe('healthy');
   });
+
+  test('gives a preempted instance the room that is made for it later', () => {
+    world.call('role.set', { role: 'hi', guarantee: 'cpus=4' });
+    world.deploy(sized(4));
+    batch.submit(9, { queue: 'hi', resources: { cpus: 4 } });
+    world.run(20_000);
+    expect([world.status.ready, batch.started.length]).toEqual([2, 1]);
+    world.call('role.set', { role: 'hi', guarantee: null });
+    world.call('role.set', { role: 'default', guarantee: 'cpus=12' });
+    world.run(20_000);
+    expect([world.status.ready, batch.started.length]).toEqual([3, 1]);
+  });
 });

@@ -66,7 +66,11 @@ export class Preemptor {
         // The instance is between two tasks and only keeps its allocation, so nothing has to stop.
         return launch === undefined ? 0 : services!.getPreemptionCost(launch.attemptId);
       },
-      onInstancesTaken: (demand) => (claimant = demand),
+      onServed: (demand, taken) => {
+        if (taken.some(({ isInstance }) => isInstance)) claimant = demand;
+        if (demand.request?.instance === undefined) return;
+        for (const { pool } of taken) allocator.instances.onRoomMade(pool);
+      },
     });
     let hasStoppedInstance = false;
     for (const allocation of victims) {

@@ -215,6 +215,14 @@ export class InstanceScheduler {
     else this.places.release(keeper);
   }
 
+  /**
+   * Ends an inactive claim on a pool in which work is preempted for an instance. Its role may fall
+   * below its guarantee by that, and would then keep the instance out and get the room back.
+   */
+  onRoomMade(pool: ResourcePool): void {
+    if (!this.deps.reclaimed.has(pool)) this.claimants.delete(pool);
+  }
+
   /** Queues the requests of changed places again, in the classes that match what they own now. */
   private refreshChanged(): void {
     const { pending, allocator } = this.deps;

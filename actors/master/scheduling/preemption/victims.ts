@@ -39,8 +39,8 @@ export interface PreemptionInput extends InstanceRules {
   readonly demands: Iterable<BudgetedDemand>;
   /** Allocations of tasks that are already being killed. They count as free. */
   readonly ending?: Iterable<Allocation>;
-  /** Called for the one demand, if any, for which instances are among the victims. */
-  readonly onInstancesTaken?: (demand: BlockedDemand) => void;
+  /** Called for each request that is planned for. Instances are victims for at most one. */
+  readonly onServed?: (demand: BlockedDemand, victims: readonly Allocation[]) => void;
 }
 
 /**
@@ -52,7 +52,7 @@ export function selectVictims({
   policy,
   demands,
   ending = [],
-  onInstancesTaken,
+  onServed,
   ...instanceRules
 }: PreemptionInput): readonly Allocation[] {
   const guarantees = guaranteesByPolicy[policy]?.(ledger.roles);
@@ -87,7 +87,7 @@ export function selectVictims({
       next.left -= 1;
       next.served += 1;
       found.push(...victims);
-      if (victims.some(({ isInstance }) => isInstance)) onInstancesTaken?.(next.demand);
+      onServed?.(next.demand, victims);
     }
   }
   // The victims need time to end, and another request of the same role could take or reserve the
