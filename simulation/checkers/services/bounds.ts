@@ -3,6 +3,7 @@
  * planner.ts) against the processes that really run. The tree only says when the count has changed,
  * when an instance was retired, and which failures the master could know of.
  */
+import { isPreparing } from '#actors/framework/services/model/records.ts';
 import { PER_AGENT } from '#protocol/services/service-spec.ts';
 import type { Violations } from '../../core/violations.ts';
 import {
@@ -87,9 +88,12 @@ export class BoundsChecker {
   /** For `per-agent`, returns a lower bound: the agents that have an instance and should keep it. */
   private getDesiredCount(serving: readonly VirtualProcess[]): number {
     const { oracle, mayDrain } = this.deps;
-    const { chart, count } = oracle.getService(this.record.name)!;
+    const service = oracle.getService(this.record.name)!;
+    const { chart, count, deployments } = service;
     if (chart.value === 'stopping' || chart.value === 'removing') return 0;
-    if (count !== PER_AGENT) return count;
+    // The instances that a deployment adds start only after its preparation.
+    const keptCount = isPreparing(service) ? deployments.at(-1)!.preparation?.keptCount : undefined;
+    if (count !== PER_AGENT) return Math.min(count, keptCount ?? count);
     const hosts = serving.filter(isServing).map(({ hostname }) => hostname);
     return new Set(hosts.filter((hostname) => !mayDrain(hostname))).size;
   }
