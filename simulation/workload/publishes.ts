@@ -250,7 +250,7 @@ export class PublishWorkload implements Workload {
 
   /**
    * A master that has just connected takes the lost request for the late copy of any earlier one.
-   * A task that has just been held may have had no request of its own, and then stands for this one.
+   * So does one that has no copy for the receipt of a task that has just been held.
    */
   private recordRouteLoss({ routeLosses, outcomes, inDoubt }: PublishRecord): void {
     const { nowMs } = this.world;
