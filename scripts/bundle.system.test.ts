@@ -31,7 +31,11 @@ beforeAll(async () => {
   chunks = await bundleProgram(directory, 'commands');
   writeFileSync(
     join(directory, 'start.cjs'),
-    `process.on('exit', () => console.error('loaded', Object.keys(require.cache).join()));\nrequire('./commands/${readManifest().entry}');`,
+    `process.on('exit', () => {
+      console.error(process.moduleLoadList.join());
+      console.error('loaded', Object.keys(require.cache).join());
+    });
+    require('./commands/${readManifest().entry}');`,
   );
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -84,6 +88,8 @@ describe('the bundle', () => {
       (id) => /.*\/node_modules\/([^/]+)/.exec(id)?.[1] ?? [],
     );
     expect(new Set(packages)).toEqual(new Set(['commander', 'msgpackr', 'nats']));
+    expect(stderr).toContain('NativeModule net,');
+    expect(stderr).not.toContain('NativeModule crypto,');
   });
 
   test('loads no command for --version', async () => {

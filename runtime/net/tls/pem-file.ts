@@ -4,9 +4,10 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { tryRead } from '../../basics/try-read.ts';
 import { decodePem } from '../../basics/user-text.ts';
 
+/** Only functions name `node:crypto`, so that the bundle of the commands loads it on demand. */
 const kinds = {
   certificate: { name: 'certificate', parse: (pem: string) => new X509Certificate(pem) },
-  key: { name: 'unencrypted private key', parse: createPrivateKey },
+  key: { name: 'unencrypted private key', parse: (pem: string) => createPrivateKey(pem) },
 };
 
 /** Returns the file's text. Throws BAD_ARGUMENT, which quotes nothing from it. */
