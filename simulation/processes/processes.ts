@@ -87,13 +87,14 @@ export class HostProcesses {
   onSignal: ((process: VirtualProcess) => void) | undefined;
   /** Called for each SIGKILL from the agent. */
   onKill: ((process: VirtualProcess) => void) | undefined;
+  /** By sandbox: the cause of a stop that the agent could not write to its journal in time. */
+  readonly stopNotes = new Map<string, string>();
   /** Sees each request of the agent before it takes effect. */
   observer:
     | { onLaunch(sandbox: string): void; onSignal(sandbox: string, signal: string): void }
     | undefined;
   private readonly options: HostProcessesOptions;
   private readonly sandboxes = new Map<string, Sandbox>();
-  private readonly stopNotes = new Map<string, string>();
   private readonly live = new Map<number, Running>();
   /** Also has those that have ended. */
   private readonly byPid = new Map<number, Running>();

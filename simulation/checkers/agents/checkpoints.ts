@@ -48,7 +48,9 @@ export class CheckpointChecker {
         this.readJournal();
         this.stops.onSignal(attemptId, signal);
         const isStop = signal === 'SIGKILL' || signal === 'SIGTERM';
-        if (isStop && !this.signalled.has(attemptId))
+        // A note outlasts the agent's process, and a power loss ends the task too.
+        const isNoted = agent.taskProcesses.stopNotes.has(attemptId);
+        if (isStop && !isNoted && !this.signalled.has(attemptId))
           this.expectDurable(`stopping ${attemptId}`, `sends ${signal}`);
       },
     };
