@@ -25,3 +25,27 @@ test.each([
   checkHeard({ master: 'standby', publishes }, false, world.violations);
   expect(world.violations.found).toHaveLength(violations);
 });
+
+test.each([
+  ['has missed an earlier one', [2_000, 3_000, 3_000], 0],
+  ['has heard all earlier ones', [1_000, 2_000, 3_000, 3_000], 1],
+])('a lossy network loses part of a burst, and the standby %s', (_, heardAtMs, violations) => {
+  const record: PublishRecord = {
+    name: 'same',
+    kind: 'plain',
+    isInvalid: false,
+    publishedAtMs: [1_000, 2_000, 3_000, 3_000],
+    outcomes: new Map([
+      ['first', 2_010],
+      ['second', 2_010],
+      ['third', 9_000],
+    ]),
+    answers: new Set(),
+    inDoubt: new Set(),
+    routeLosses: [],
+  };
+  const publishes = heardAtMs.map((atMs) => ({ record, atMs, informedAtMs: 2_020 }));
+  const world = new World({ seed: 1 });
+  checkHeard({ master: 'standby', publishes }, true, world.violations);
+  expect(world.violations.found).toHaveLength(violations);
+});

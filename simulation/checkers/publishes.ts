@@ -80,7 +80,7 @@ export function checkHeard(
     // Comparing from each request on keeps the task of an earlier, unheard one from hiding a loss.
     // But if NATS has lost that one unnoticed, its receipt cannot be told from that of a later one.
     const startsMs = heardAtMs
-      .filter((atMs, at) => !isLossy || atMs === publishedAtMs[at])
+      .filter((atMs) => !isLossy || heardAtMs.indexOf(atMs) === publishedAtMs.indexOf(atMs))
       .filter((atMs) => !routeLosses.some(({ fromMs, toMs }) => fromMs <= atMs && atMs < toMs));
     const isLost =
       kind === 'plain'
