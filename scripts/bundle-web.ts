@@ -5,7 +5,7 @@
 import { mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { build } from 'rolldown';
-import { cacheScript } from '../web/server/script-cache.ts';
+import { cacheScript } from '../runtime/storage/script-cache.ts';
 import { recordInputTimes } from './plugins/input-times.ts';
 
 /** Each is the bundle of the TypeScript file at that path in web/. */

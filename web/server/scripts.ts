@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { readCachedScript } from './script-cache.ts';
+import { readCachedScript } from '../../runtime/storage/script-cache.ts';
 
 const root = join(import.meta.dirname, '../..');
 

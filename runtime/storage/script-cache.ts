@@ -1,8 +1,8 @@
-/** Keeps a clone's bundled scripts on disk, so that only the first visitor after a change waits. */
+/** Keeps a clone's bundled web scripts on disk, so that only the first visitor after a change waits. */
 import { mkdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { succeeds, tryRead } from '#runtime/basics/try-read.ts';
-import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
+import { succeeds, tryRead } from '../basics/try-read.ts';
+import { replaceFileSync } from './blocking-files.ts';
 
 interface CachedScript {
   readonly code: string;
