@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Lab } from '#tests/hosts/lab/lab.ts';
 import { quote } from '#tests/hosts/lab/shell.ts';
-import { ensureNotebookPackages } from '#tests/support/python.ts';
+import { ensureNotebookPackages, findPython } from '#tests/support/python.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
@@ -92,7 +92,7 @@ async function measureOnThreeHosts(): Promise<void> {
     const { wheels } = await ensureNotebookPackages();
     cpSync(wheels, join(lab.outside, 'wheels'), { recursive: true });
     cpSync(PROGRAM, join(lab.outside, 'loads.py'));
-    const install = `/usr/bin/python3 -m venv /mnt/venv && /mnt/venv/bin/pip install -q --no-index -f /mnt/wheels numpy psutil "$(dirname "$(readlink -f "$(command -v mesozoo)")")/../integrations/python"`;
+    const install = `${findPython()} -m venv /mnt/venv && /mnt/venv/bin/pip install -q --no-index -f /mnt/wheels numpy psutil "$(dirname "$(readlink -f "$(command -v mesozoo)")")/../integrations/python"`;
     await head.runOk(install, 'ada', LAB_TIMEOUT_MS);
     const constraints = [{ attribute: 'hostname', not: 'head' }];
     const options = JSON.stringify({ here: false, python: '/mnt/venv/bin/python', constraints });

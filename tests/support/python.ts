@@ -25,7 +25,7 @@ export async function ensureVirtualenv(
   const isInstalled = existsSync(installed) && existsSync(join(bin, 'python'));
   if (isInstalled && readFileSync(installed, 'utf8') === required) return bin;
   const python = pythonPath ?? findPython();
-  if (python === undefined) throw new Error('Install Python 3.11 or later with the venv module.');
+  if (python === undefined) throw new Error('Install Python 3.15 or later with the venv module.');
   await run(python, ['-m', 'venv', '--clear', directory]);
   const install = ['-m', 'pip', 'install', '--quiet', '--no-compile', '-r', requirements];
   await run(join(bin, 'python'), install);
@@ -46,7 +46,7 @@ const NOTEBOOK_REQUIREMENTS = resolve(import.meta.dirname, '../python/requiremen
  * with their wheels, for hosts that cannot reach PyPI.
  */
 export async function ensureNotebookPackages(): Promise<{ bin: string; wheels: string }> {
-  const bin = await ensureVirtualenv('python-notebook', NOTEBOOK_REQUIREMENTS, '/usr/bin/python3');
+  const bin = await ensureVirtualenv('python-notebook', NOTEBOOK_REQUIREMENTS);
   const wheels = join(bin, '../wheels');
   if (!existsSync(wheels)) {
     const download = ['download', '--quiet', '--no-deps', '-r', NOTEBOOK_REQUIREMENTS];
@@ -74,12 +74,13 @@ export function findPython310(): string | undefined {
   );
 }
 
-/** Returns the command of Python 3.11 or later with the venv module. */
+/** Returns the real path of Python 3.15 or later with the venv module, which a lab's hosts share. */
 export function findPython(): string | undefined {
-  const check = 'import sys, ensurepip; sys.exit(sys.version_info < (3, 11))';
-  return ['python3.11', 'python3', '/usr/bin/python3'].find(
-    (python) => spawnSync(python, ['-c', check]).status === 0,
-  );
+  const check = `import ensurepip, os, sys
+if sys.version_info >= (3, 15): print(os.path.realpath(sys.executable), end="")`;
+  return ['python3', 'python3.15']
+    .map((python) => spawnSync(python, ['-c', check], { encoding: 'utf8' }).stdout)
+    .find(Boolean);
 }
 
 export function hasPip(): boolean {

@@ -1,4 +1,4 @@
-"""Runs functions and commands on a mesozoo cluster. Needs Python 3.11 or later.
+"""Runs functions and commands on a mesozoo cluster. Needs Python 3.15 or later.
 
 `Pool` and `Executor` run functions, as in `concurrent.futures`. `Client` submits and inspects
 tasks, and `connect` does the same for asyncio.

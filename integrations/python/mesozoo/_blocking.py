@@ -9,15 +9,12 @@ import threading
 import weakref
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from contextlib import suppress
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Self
 
 from ._cluster import Cluster, connect
 from ._errors import MesozooError
 from ._types.requests import Text
 from ._values import Duration
-
-Arguments = ParamSpec("Arguments")
-Value = TypeVar("Value")
 
 
 class LoopThread:
@@ -44,7 +41,9 @@ class LoopThread:
             problem = "has been closed" if self._is_stopping else "belongs to the parent process"
             raise MesozooError("BAD_REQUEST", f"the client {problem}: create another")
 
-    def start(self, coroutine: Coroutine[Any, Any, Value]) -> concurrent.futures.Future[Value]:
+    def start[Value](
+        self, coroutine: Coroutine[Any, Any, Value]
+    ) -> concurrent.futures.Future[Value]:
         """Raises like `require_usable`."""
         try:
             self.require_usable()
@@ -53,7 +52,7 @@ class LoopThread:
             raise
         return asyncio.run_coroutine_threadsafe(coroutine, self.loop)
 
-    def run(self, coroutine: Coroutine[Any, Any, Value]) -> Value:
+    def run[Value](self, coroutine: Coroutine[Any, Any, Value]) -> Value:
         """Waits for the coroutine, and cancels it on Ctrl-C."""
         future = self.start(coroutine)
         try:
@@ -74,22 +73,22 @@ class LoopThread:
         return future
 
 
-def _block(
+def _block[**Arguments, Value](
     method: Callable[Concatenate[Cluster, Arguments], Coroutine[Any, Any, Value]],
-) -> Callable[Concatenate["Client", Arguments], Value]:
+) -> Callable[Concatenate[Client, Arguments], Value]:
     @functools.wraps(method)
-    def call(client: "Client", /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Value:
+    def call(client: Client, /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Value:
         return client._thread.run(method(client._cluster, *args, **kwargs))
 
     return call
 
 
-def _iterate(
-    method: Callable[Concatenate[Cluster, Arguments], AsyncGenerator[Value, None]],
-) -> Callable[Concatenate["Client", Arguments], Iterator[Value]]:
+def _iterate[**Arguments, Value](
+    method: Callable[Concatenate[Cluster, Arguments], AsyncGenerator[Value]],
+) -> Callable[Concatenate[Client, Arguments], Iterator[Value]]:
     @functools.wraps(method)
     def call(
-        client: "Client", /, *args: Arguments.args, **kwargs: Arguments.kwargs
+        client: Client, /, *args: Arguments.args, **kwargs: Arguments.kwargs
     ) -> Iterator[Value]:
         items = method(client._cluster, *args, **kwargs)
 

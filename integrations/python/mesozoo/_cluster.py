@@ -187,7 +187,7 @@ class Cluster(Requester):
         """Returns the position of the latest end. A new consumer stores it before it submits."""
         return str((await self.request("task.ends", {"after": "now"}, idempotent=True))["position"])
 
-    async def events(self, *, after: str) -> AsyncGenerator[End, None]:
+    async def events(self, *, after: str) -> AsyncGenerator[End]:
         """Yields every end after a position, "now" or "oldest".
 
         Raises POSITION_EXPIRED or POSITION_INVALID instead of skipping an end.
@@ -208,7 +208,7 @@ class Cluster(Requester):
         """Returns the task with its request, state and attempts."""
         return cast(Task, await self.request("task.get", {"taskId": task_id}, idempotent=True))
 
-    async def tasks(self, **filters: Unpack[Filter]) -> AsyncGenerator[Task, None]:
+    async def tasks(self, **filters: Unpack[Filter]) -> AsyncGenerator[Task]:
         """Iterates over all matching tasks in id order."""
         request = from_keywords(filters)
         while True:
@@ -231,7 +231,7 @@ class Cluster(Requester):
 
     async def _read_output(
         self, request: dict[str, Any], gaps: list[MesozooError], direct: DirectOutput
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Yields what exists now, advances the request's `offset`, and adds to `gaps`."""
         while True:
             chunk = await self.request("task.output", request, idempotent=True)
@@ -253,7 +253,7 @@ class Cluster(Requester):
 
     async def follow(
         self, task_id: TaskReference, stream: Stream | None = None
-    ) -> AsyncGenerator[str, None]:
+    ) -> AsyncGenerator[str]:
         """Yields the text of one stream or both as it is written, until the task has ended.
 
         It begins at the start of the present attempt, and continues with those that follow.

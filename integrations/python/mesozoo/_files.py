@@ -50,26 +50,26 @@ class TaskFiles:
         self._retry_seconds = retry_seconds
 
     @classmethod
-    async def open(cls, requester: Requester, task_id: str, retry_seconds: float) -> "TaskFiles":
+    async def open(cls, requester: Requester, task_id: str, retry_seconds: float) -> TaskFiles:
         access = await requester.request(
             "task.files", {"taskId": task_id}, idempotent=True, retry_seconds=retry_seconds
         )
         return cls(requester, access, retry_seconds)
 
-    def read(self, path: str) -> AsyncGenerator[bytes, None]:
+    def read(self, path: str) -> AsyncGenerator[bytes]:
         """Yields the bytes that the file had when the first were read."""
         return self._read_ranges({"do": "read", "path": path}, path, 0, None)
 
     def read_stream(
         self, attempt_id: str, stream: str, start: int, end: int
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Yields a part of stdout or stderr. Raises NO_OUTPUT if its start was dropped."""
         request = {"do": "readStream", "attemptId": attempt_id, "stream": stream}
         return self._read_ranges(request, stream, start, end)
 
     async def _read_ranges(
         self, request: Mapping[str, object], name: str, offset: int, end: int | None
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Requests more only as the bytes are taken, as runtime/agent/task-files/chunks.ts does."""
         window: deque[tuple[int, asyncio.Task[dict[str, Any]]]] = deque()
         next_length, length_max, requested = _FIRST_RANGE_BYTES, _RANGE_BYTES_MAX, offset
@@ -199,7 +199,7 @@ class DirectOutput:
 
     async def read(
         self, attempt: int | None, stream: str, start: int, end: int
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Yields a prefix of the range, which may be empty. Without `attempt`, the last is meant.
 
         The caller continues through the master, whose reply also explains a gap or an error.

@@ -14,7 +14,7 @@ def use_the_client(client: mesozoo.Client) -> None:
     task = client.submit(
         name="train",
         argv=["python", Path("train.py")],
-        image="python:3.12",
+        image="python:3.15",
         uris=["https://example.org/a", {"value": "https://example.org/b", "cache": True}],
         volumes=[{"name": "data", "path": Path("data")}],
         sandbox=False,

@@ -8,7 +8,7 @@ import weakref
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from types import TracebackType
-from typing import Any, Generic, NoReturn, Protocol, TypeVar, Unpack
+from typing import Any, NoReturn, Protocol, Unpack
 
 from .._blocking import Client
 from .._environment import resolve_directory
@@ -32,10 +32,7 @@ class Closable(Owner, Protocol):
         """Waits until all futures are done, and then releases everything."""
 
 
-Tracking = TypeVar("Tracking", bound=Closable)
-
-
-class BaseExecutor(concurrent.futures.Executor, Generic[Tracking]):
+class BaseExecutor[Tracking: Closable](concurrent.futures.Executor):
     def __init__(
         self,
         max_workers: int | None = None,

@@ -16,7 +16,7 @@ _CANDIDATES = 4
 _RECENT_BYTES = 256 * 1024 * 1024
 
 _names = itertools.count(1)
-_by_samples: "weakref.WeakValueDictionary[tuple[int, int, bytes], Blob]"
+_by_samples: weakref.WeakValueDictionary[tuple[int, int, bytes], Blob]
 _by_samples = weakref.WeakValueDictionary()
 
 

@@ -4,12 +4,10 @@ import time
 from collections import deque
 from collections.abc import Generator, Iterable, Iterator
 from concurrent.futures import Future, InvalidStateError
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from .interrupts import Interruptible, handle, is_exiting
 from .outcomes import Outcome
-
-Value = TypeVar("Value")
 
 
 class Owner(Interruptible, Protocol):
@@ -20,7 +18,7 @@ class Owner(Interruptible, Protocol):
     def cancel_waiting(self, futures: Iterable[Any] | None = None) -> None: ...
 
 
-class BaseFuture(Future[Value]):
+class BaseFuture[Value](Future[Value]):
     """Unlike a process pool's future, this one can be cancelled while it runs, which stops it."""
 
     # Whether the result is a list of a map's values.
@@ -70,7 +68,7 @@ class BaseFuture(Future[Value]):
             future.set_running_or_notify_cancel()
 
 
-class CallFuture(BaseFuture[Value]):
+class CallFuture[Value](BaseFuture[Value]):
     """An executor's call, or with a `chunksize` above 1 a chunk, whose result is then a list.
 
     `number` is that of the task or its array. `running` asks the cluster, and `cancel` kills the
@@ -90,10 +88,7 @@ class CallFuture(BaseFuture[Value]):
         super()._settle(outcome if self._is_chunk else lambda: outcome()[0])
 
 
-Item = TypeVar("Item", bound=BaseFuture[Any])
-
-
-class MapIterator(Iterator[Value], Generic[Value, Item]):
+class MapIterator[Value, Item: BaseFuture[Any]](Iterator[Value]):
     """Yields a map's values in order, and raises the exception of a call in its place.
 
     `len` is the number of values left, so `tqdm` can show the progress.
@@ -126,7 +121,7 @@ class MapIterator(Iterator[Value], Generic[Value, Item]):
         self._values.close()
 
 
-class Results(MapIterator[Value, CallFuture[Any]]):
+class Results[Value](MapIterator[Value, CallFuture[Any]]):
     """An executor's map. `number` is what `Executor.fetch` takes, and None for an empty map."""
 
     def __init__(
@@ -140,9 +135,9 @@ class Results(MapIterator[Value, CallFuture[Any]]):
         return f"<Results of task {self.number}: {done} of {len(self._futures)} done>"
 
 
-def iterate(
+def iterate[Item: BaseFuture[Any]](
     futures: deque[Item], until: float | None, is_own: bool, more: Iterator[Item] | None = None
-) -> Generator[Any, None, None]:
+) -> Generator[Any]:
     """Takes one future of `more` for each value. Keeps no reference to a value that it yields."""
     try:
         while futures:

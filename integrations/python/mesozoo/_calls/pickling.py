@@ -36,7 +36,7 @@ _sent_classes: weakref.WeakSet[type] = weakref.WeakSet()
 
 
 class Pickled(NamedTuple):
-    wire: "Wire"
+    wire: Wire
     # Without the blobs.
     size: int
     blobs: tuple[Blob, ...] = ()
@@ -54,7 +54,7 @@ class Shared:
     def __repr__(self) -> str:
         return f"<Shared value of {sum(len(blob.data) for blob in self._blobs)} bytes>"
 
-    def __deepcopy__(self, memo: object) -> "Shared":
+    def __deepcopy__(self, memo: object) -> Shared:
         return self
 
     def __reduce__(self) -> NoReturn:
@@ -104,7 +104,7 @@ def _is_scalar(value: Any) -> bool:
 class _Stream:
     """Collects what a pickler writes."""
 
-    def __init__(self, prefix: "_Stream | None") -> None:
+    def __init__(self, prefix: _Stream | None) -> None:
         self.parts: list[bytes | int] = list(prefix.parts) if prefix else []
         self.buffers: list[int] = list(prefix.buffers) if prefix else []
         self.blobs: dict[Blob, None] = dict(prefix.blobs) if prefix else {}

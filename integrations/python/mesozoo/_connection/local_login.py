@@ -49,7 +49,7 @@ class LocalLogin:
         self.expects_cluster = False
 
     @classmethod
-    def find(cls, address: Address) -> "LocalLogin | None":
+    def find(cls, address: Address) -> LocalLogin | None:
         """Returns None if the address has a login of its own, or means another host."""
         if sys.platform != "linux" or address.credentials or address.tls.cert:
             return None
@@ -134,7 +134,7 @@ class LocalLogin:
                 reply = json.loads(lines.readline())
         except _NO_ANSWER:
             raise
-        except (OSError, ValueError, KeyError):
+        except OSError, ValueError, KeyError:
             self.expects_cluster = False
             return None
         self.expects_cluster = False

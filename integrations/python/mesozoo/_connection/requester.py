@@ -119,7 +119,7 @@ class Requester:
         self._next_server_check = time.monotonic() + _SERVER_CHECK_SECONDS
         try:
             await self.connection.request("$SRV.PING.mesozoo-tasks", timeout=_SERVER_CHECK_SECONDS)
-        except (nats.errors.NoRespondersError, nats.errors.TimeoutError):
+        except nats.errors.NoRespondersError, nats.errors.TimeoutError:
             await self.connection.force_reconnect()
 
     async def _request_once(
@@ -137,7 +137,7 @@ class Requester:
             raise MesozooError("UNAVAILABLE", f"nothing answers on {subject}") from None
         except nats.errors.TimeoutError:
             raise MesozooError("TIMEOUT", f"no reply on {subject}", False) from None
-        except (nats.errors.ConnectionClosedError, nats.errors.OutboundBufferLimitError):
+        except nats.errors.ConnectionClosedError, nats.errors.OutboundBufferLimitError:
             raise MesozooError("UNAVAILABLE", f"no connection to NATS for {subject}") from None
         self._is_outage_logged = False
         # A MessagePack map begins with a byte that is no ASCII.

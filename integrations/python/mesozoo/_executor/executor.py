@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from itertools import islice
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from .._calls import interrupts, pickling
 from .._calls.base import BaseExecutor, to_deadline
@@ -11,9 +11,6 @@ from .._errors import MesozooError
 from .._values import Duration, TaskReference
 from .requests import Chunk, build_request
 from .tracker import Tracker
-
-Arguments = ParamSpec("Arguments")
-Value = TypeVar("Value")
 
 
 class Executor(BaseExecutor[Tracker]):
@@ -26,13 +23,13 @@ class Executor(BaseExecutor[Tracker]):
     def _create_tracker(self) -> Tracker:
         return Tracker(self._client, self._template)
 
-    def submit(
+    def submit[**Arguments, Value](
         self, fn: Callable[Arguments, Value], /, *args: Arguments.args, **kwargs: Arguments.kwargs
     ) -> CallFuture[Value]:
         """Returns once the task is accepted. Raises MesozooError, or pickle's errors."""
         return self._submit(fn, [[pickling.dump_call(args, kwargs)]], 1, None)[0]
 
-    def map(
+    def map[Value](
         self,
         fn: Callable[..., Value],
         *iterables: Iterable[Any],
@@ -42,7 +39,7 @@ class Executor(BaseExecutor[Tracker]):
     ) -> Results[Value]:
         """Submits one array, with an element for every `chunksize` calls.
 
-        It takes all items at once, so Python 3.14's `buffersize` is refused.
+        It takes all items at once, so `buffersize` is refused.
         """
         if chunksize < 1:
             raise ValueError("chunksize must be >= 1.")

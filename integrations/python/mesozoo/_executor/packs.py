@@ -69,7 +69,7 @@ class Pack:
             self._parts.clear()
         return offset
 
-    def refer_to(self, earlier: "Pack") -> bool:
+    def refer_to(self, earlier: Pack) -> bool:
         """Returns false if that pack is gone."""
         if earlier not in self.earlier and earlier.task_id is None:
             if earlier.path is None:

@@ -1,7 +1,5 @@
 """Imports the user's own modules from the snapshot of a submission (../_calls/modules.py)."""
 
-from __future__ import annotations
-
 import marshal
 import os
 import sys
@@ -71,4 +69,5 @@ class SnapshotImporter:
 
         loader = _Loader(name, origin)
         loader.source = source
-        return spec_from_file_location(name, origin, loader=loader)
+        # Typeshed still asks for `load_module`, which Python 3.15 has removed.
+        return spec_from_file_location(name, origin, loader=loader)  # type: ignore[arg-type]

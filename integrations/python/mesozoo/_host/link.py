@@ -24,8 +24,6 @@ From the worker:
 - `("ending", id)`: the task must end. Of the unanswered calls only this one, if any, has started.
 """
 
-from __future__ import annotations
-
 import marshal
 import struct
 from collections import deque

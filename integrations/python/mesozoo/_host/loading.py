@@ -1,7 +1,5 @@
 """Unpickles what ../_calls/pickling.py has pickled."""
 
-from __future__ import annotations
-
 import io
 import marshal
 import pickle

@@ -5,8 +5,6 @@ the call. So the next call gets the same mapping, if nothing refers to it and no
 it.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -5,8 +5,6 @@ all functions of a module share them here. So a pickle must not undo what the in
 earlier call has stored in them.
 """
 
-from __future__ import annotations
-
 import sys
 
 TYPE_CHECKING = False

@@ -9,8 +9,6 @@ A call can hold the GIL or end its process, so the runner shares three things wi
 - **The bell,** a pipe on which the runner says what it has finished.
 """
 
-from __future__ import annotations
-
 import marshal
 import os
 import select

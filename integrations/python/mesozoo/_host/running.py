@@ -1,7 +1,5 @@
 """Runs a call, and pickles its value or exception and its *notes*: its warnings and its output."""
 
-from __future__ import annotations
-
 import io
 import os
 import pickle

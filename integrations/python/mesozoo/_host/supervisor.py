@@ -6,8 +6,6 @@ batch at a time to the runner (runner.py). If the runner dies, the task ends in 
 that the cluster records the cause.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import resource

@@ -5,8 +5,6 @@ record is the function's, and each further one a chunk's. A record has the place
 which may be in the packs of earlier submissions.
 """
 
-from __future__ import annotations
-
 import binascii
 import marshal
 import os

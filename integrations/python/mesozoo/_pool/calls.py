@@ -3,14 +3,12 @@
 import contextvars
 import itertools
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from .._calls.blobs import Blob
 from .._calls.futures import BaseFuture, Owner
 from .._calls.pickling import Pickled, dump
 from .._calls.template import name_function
-
-Value = TypeVar("Value")
 
 _ids = itertools.count(1)
 
@@ -29,10 +27,10 @@ class Function:
         self.context = contextvars.copy_context()
 
 
-class PoolFuture(BaseFuture[Value]):
+class PoolFuture[Value](BaseFuture[Value]):
     """`running` is true from when the call is sent to a worker."""
 
-    call: "Call | None" = None
+    call: Call | None = None
 
 
 class Call:

@@ -8,7 +8,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
 from itertools import islice
-from typing import Any, ParamSpec, TypeVar, overload
+from typing import Any, overload
 
 from .._calls import interrupts, pickling
 from .._calls.base import BaseExecutor, to_deadline
@@ -20,9 +20,6 @@ from .._types.requests import Retry
 from .._values import Duration
 from .calls import Call, Function, PoolFuture
 from .dispatcher import Dispatcher
-
-Arguments = ParamSpec("Arguments")
-Value = TypeVar("Value")
 
 # A map hands its calls over in parts, so that workers begin while it still pickles.
 _CALLS_PER_PART = 256
@@ -44,7 +41,7 @@ class Pool(BaseExecutor[Dispatcher]):
         _dispatchers.add(dispatcher)
         return dispatcher
 
-    def submit(
+    def submit[**Arguments, Value](
         self, fn: Callable[Arguments, Value], /, *args: Arguments.args, **kwargs: Arguments.kwargs
     ) -> Future[Value]:
         """Only pickles, and does not wait for the cluster. Any failure is the future's."""
@@ -52,7 +49,7 @@ class Pool(BaseExecutor[Dispatcher]):
         return future
 
     @overload
-    def map(
+    def map[Value](
         self,
         fn: Callable[..., Value],
         *iterables: Iterable[Any],
@@ -62,16 +59,16 @@ class Pool(BaseExecutor[Dispatcher]):
     ) -> MapIterator[Value, PoolFuture[Value]]: ...
 
     @overload
-    def map(
+    def map[Value](
         self,
         fn: Callable[..., Value],
         *iterables: Iterable[Any],
         timeout: Duration | None = None,
         chunksize: int = 1,
-        buffersize: int,
+        buffersize: int | None = None,
     ) -> Iterator[Value]: ...
 
-    def map(
+    def map[Value](
         self,
         fn: Callable[..., Value],
         *iterables: Iterable[Any],
@@ -107,7 +104,7 @@ class Pool(BaseExecutor[Dispatcher]):
         return iterate(deque(futures), until, True, more)
 
     def _submit(
-        self, submission: "_Submission", dumps: list[Callable[[], pickling.Pickled]]
+        self, submission: _Submission, dumps: list[Callable[[], pickling.Pickled]]
     ) -> list[PoolFuture[Any]]:
         self._require_open()
         dispatcher = self._tracker
