@@ -19,7 +19,7 @@ export async function ensureLatestNats(): Promise<void> {
   // The command contains the server. As parts of one module, they compile it only once.
   writeFileSync(
     join(directory, 'go.mod'),
-    `module programs\ngo 1.26.0\nrequire ${SERVER} v${VERSION}\nrequire ${COMMAND} v${COMMAND_VERSION}\n`,
+    `module programs\ngo 1.27\nrequire ${SERVER} v${VERSION}\nrequire ${COMMAND} v${COMMAND_VERSION}\n`,
   );
   const install = ['install', '-mod=mod', ...FAST_GO_BUILD_FLAGS, SERVER, `${COMMAND}/nats`];
   await promisify(execFile)(findGo()!, install, {

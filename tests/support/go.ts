@@ -10,10 +10,10 @@ export const FAST_GO_BUILD_FLAGS = [
   '-ldflags=-s -w',
 ] as const;
 
-/** Returns the command of Go 1.24 or later. */
+/** Returns the command of Go 1.27 or later. */
 export function findGo(): string | undefined {
   return ['go', '/usr/local/go/bin/go'].find((go) => {
     const version = spawnSync(go, ['version'], { encoding: 'utf8' }).stdout ?? '';
-    return Number(/go1\.(\d+)/.exec(version)?.[1]) >= 24;
+    return Number(/go1\.(\d+)/.exec(version)?.[1]) >= 27;
   });
 }

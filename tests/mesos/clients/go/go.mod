@@ -1,6 +1,6 @@
 module mesozoo/tests/mesos/clients
 
-go 1.24
+go 1.27
 
 tool (
 	github.com/mesos/mesos-go/api/v1/cmd/example-executor

@@ -1,6 +1,6 @@
 module mesozoo/tests/workloads/kubernetes/swarm
 
-go 1.24
+go 1.27
 
 require github.com/docker/libkv v0.2.1
 
