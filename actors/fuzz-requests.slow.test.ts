@@ -3,7 +3,7 @@
  * of master and agent.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encode } from '#protocol/core/codec.ts';
 import { scaleRuns } from '#tests/long-form.ts';
@@ -173,12 +173,12 @@ function play(steps: readonly Step[]): number {
   return processes.launches.length;
 }
 
-test.each(Object.entries(scenarios))('nothing crashes or leaks: %s', (_, steps) => {
+test.each(Object.entries(scenarios))('nothing crashes or leaks: %s', async (_, steps) => {
   expect(play(steps)).toBeGreaterThan(0);
   const variants = steps.flatMap(([api, request], at) =>
     generateVariants(request).map((odd) => steps.with(at, [api, odd])),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.noBias(fc.constantFrom(...variants)), (variant) => void play(variant)),
     { numRuns: scaleRuns(30) },
   );

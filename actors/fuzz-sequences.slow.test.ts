@@ -1,6 +1,6 @@
 /** Runs task groups and custom executors under random sequences of events. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { limits } from '#protocol/core/limits.ts';
 import { scaleRuns } from '#tests/long-form.ts';
@@ -78,8 +78,8 @@ const step = fc.tuple(
   fc.constantFrom(0, 0, 1, 2, 3, 5, 8, 100, 1000),
 );
 
-test('nothing crashes, starts twice, or outlives its framework', () => {
-  fc.assert(
+test('nothing crashes, starts twice, or outlives its framework', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 20, size: 'max' }), (steps) => {
       const cluster = withExecutor('a', 'a2');
       for (const [act, name, afterMs] of steps) {

@@ -1,7 +1,7 @@
 # One image for coords, masters, agents and the command line. The container's command selects one:
 #   node actors/coord/main.ts · node actors/master/main.ts · node actors/agent/main.ts · mesozoo status
 
-ARG MESOZOO_NODE_IMAGE=node:24-bookworm-slim
+ARG MESOZOO_NODE_IMAGE=node:26-bookworm-slim
 
 FROM ${MESOZOO_NODE_IMAGE} AS dependencies
 WORKDIR /mesozoo

@@ -113,7 +113,7 @@ describe.each(charts)('the chart $name', (chart) => {
     );
     const ending = new Set(finals);
     const getLastState = (to: string): string => to.split(' → ').at(-1)!;
-    for (let size = 0; size < ending.size; ) {
+    for (let size = 0; size < ending.size;) {
       size = ending.size;
       for (const { from, to } of steps) if (ending.has(getLastState(to))) ending.add(from);
     }

@@ -15,6 +15,7 @@ import {
   type OutputOptions,
   type Plugin,
   rolldown,
+  type SourceMap,
 } from 'rolldown';
 import { programSources } from '../runtime/process/programs.ts';
 import { compileLibrary } from './library/code.ts';
@@ -217,7 +218,7 @@ async function generate(
  * Reduces a source map to the table that bundle-loader.cjs searches. Row `i` says: from `line[i]` and
  * `column[i]` of the bundle on (both 1-based), the code is from `sourceLine[i]` of `sources[source[i]]`.
  */
-function buildLineTable({ sources, mappings }: { sources: string[]; mappings: string }) {
+function buildLineTable({ sources, mappings }: SourceMap) {
   const [line, column, source, sourceLine]: [number[], number[], number[], number[]] = [
     [],
     [],

@@ -26,11 +26,11 @@ system=$(mktemp -d)
 trap 'rm -rf --one-file-system "$system"' EXIT
 chmod 755 "$system"
 echo "Building a minimal Debian in $system …"
-# The hook avoids the usrmerge package, which would pull in all of Perl.
-log=$(mmdebstrap --mode=root --variant=minbase --include=usr-is-merged \
+# The hook avoids the usrmerge package, which would pull in all of Perl. Node needs libatomic1.
+log=$(mmdebstrap --mode=root --variant=minbase --include=usr-is-merged,libatomic1 \
   --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr bookworm "$system" 2>&1) || { echo "$log" >&2; exit 1; }
 
-# npm puts the project's Node 24 first on the PATH, but a new user has only the host's.
+# npm puts the project's own Node first on the PATH, but a new user has only the host's.
 host_path=$(tr : '\n' <<<"$PATH" | grep -v '/node_modules/\.bin$' | paste -sd :)
 npm_script=$(readlink -f "$(PATH=$host_path command -v npm)")
 install -D "$(PATH=$host_path command -v node)" "$system/usr/local/bin/node"

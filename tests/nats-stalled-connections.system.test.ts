@@ -38,7 +38,7 @@ async function connectWithoutPongs(user: 'coord' | 'client', subject: string): P
   const socket = createConnection(server.port, '127.0.0.1');
   const options = JSON.stringify({ user, pass: testSecrets[user], verbose: false });
   socket.write(`CONNECT ${options}\r\nSUB ${subject} 1\r\nPING\r\n`);
-  for (let read = ''; !read.includes('PONG'); ) read += String((await once(socket, 'data'))[0]);
+  for (let read = ''; !read.includes('PONG');) read += String((await once(socket, 'data'))[0]);
   return socket;
 }
 

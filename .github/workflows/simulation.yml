@@ -12,7 +12,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - run: npm run simulate -- --cpu-minutes 180 --quiet
 
   # Fails if new seeds no longer find a mutant that is not in simulation/mutants/survivors.txt.
@@ -22,5 +22,5 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - run: npm run mutants

@@ -13,7 +13,7 @@ const handlersBySignal = new WeakMap<object, Set<() => void>>();
 
 /**
  * Calls `handler` when the signal aborts, until `stop`. All handlers of a signal share one listener,
- * because many calls may have the same signal, and Node 20 warns of a leak from the eleventh on.
+ * because many calls may have the same signal, and Node searches all listeners to add or remove one.
  */
 export function listenForAbort(
   signal: AbortSignal | undefined,

@@ -3,7 +3,7 @@
  * dependencies on elements.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
@@ -255,9 +255,9 @@ describe('dependencies on elements', () => {
   });
 });
 
-test('under random sequences of requests, the master survives and every task ends', () => {
+test('under random sequences of requests, the master survives and every task ends', async () => {
   const step = fc.tuple(fc.nat(15), fc.nat(99), fc.nat(255));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 25, maxLength: 50 }), (steps) => {
       const { cluster, agent, master, inSeconds, state } = started();
       agent.onLaunch = ({ attemptId }) => {

@@ -99,6 +99,4 @@ export interface ProbeTarget {
  * not run the probe.
  */
 export type ProbeResult =
-  | { readonly statusCode?: number | undefined }
-  | { readonly refused: string }
-  | LaunchFailure;
+  { readonly statusCode?: number | undefined } | { readonly refused: string } | LaunchFailure;

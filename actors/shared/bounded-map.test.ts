@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BoundedMap } from './bounded-map.ts';
 
-test('it evicts the oldest entry, whatever was deleted or cleared in between', () => {
+test('it evicts the oldest entry, whatever was deleted or cleared in between', async () => {
   const kinds = fc.constantFrom(...Array(12).fill('set'), 'delete', 'delete', 'clear');
   const steps = fc.array(fc.tuple(kinds, fc.nat(12)), { minLength: 60, maxLength: 120 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 6 }), steps, (sizeMax, operations) => {
       const [evicted, expected]: [number[], number[]] = [[], []];
       const map = new BoundedMap<number, true>(sizeMax, (_, key) => evicted.push(key));

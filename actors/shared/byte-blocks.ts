@@ -14,7 +14,7 @@ export class ByteBlocks {
   end = 0;
 
   push(bytes: Uint8Array): void {
-    for (let from = 0; from < bytes.length; ) {
+    for (let from = 0; from < bytes.length;) {
       const used = (this.end - this.first) % BLOCK_BYTES;
       if (this.end - this.first === this.blocks.length * BLOCK_BYTES)
         this.blocks.push(new Uint8Array(BLOCK_BYTES));

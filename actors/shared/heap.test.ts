@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Heap } from './heap.ts';
 
@@ -7,8 +7,8 @@ const steps = fc.array(fc.option(fc.integer({ min: 0, max: 20 }), { nil: undefin
   maxLength: 200,
 });
 
-test('the smallest item is first after any sequence of pushes and pops', () => {
-  fc.assert(
+test('the smallest item is first after any sequence of pushes and pops', async () => {
+  await fc.assert(
     fc.property(steps, (all) => {
       const heap = new Heap<number>((a, b) => a < b);
       const sorted: number[] = [];

@@ -13,7 +13,7 @@ export function withDescendants(pids: readonly number[]): number[] {
     if (parent !== undefined) parents.set(pid, parent);
   }
   const found = new Set(pids);
-  for (let before = -1; before < found.size; ) {
+  for (let before = -1; before < found.size;) {
     before = found.size;
     for (const [pid, parent] of parents) if (found.has(parent)) found.add(pid);
   }

@@ -75,7 +75,7 @@ async function waitForConversion(
 ): Promise<void> {
   const startedMs = performance.now();
   const due = jobs.filter(({ endedAtMs }) => endedAtMs < Date.now() - 8 * DAY_MS).length;
-  for (let done = 0; done < due; ) {
+  for (let done = 0; done < due;) {
     const readProgress = async () => {
       const { copies } = await readHistory(cluster);
       const least = Math.min(...copies.map(({ compactedTasks = 0 }) => compactedTasks));

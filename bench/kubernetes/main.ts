@@ -36,7 +36,7 @@ async function measure(clients: readonly EtcdClient[], writers: number, duration
   const startMs = performance.now();
   const write = async (_: unknown, index: number) => {
     const key = `/registry/pods/default/pod-${keyCount++}`;
-    for (let revision = 0; performance.now() < startMs + durationSeconds * 1000; ) {
+    for (let revision = 0; performance.now() < startMs + durationSeconds * 1000;) {
       const sentMs = performance.now();
       const reply = await clients[index % clients.length]!.put(key, value, revision);
       if (!reply.succeeded) throw new Error(`the write of ${key} met a conflict`);

@@ -82,7 +82,7 @@ function* generateArrivals(random: SeededRandom): Generator<number, never> {
   });
   const mean = densities.reduce((sum, density) => sum + density) / BUCKETS_PER_DAY;
   const getWeight = (bucket: number) => densities[bucket % BUCKETS_PER_DAY]! / mean;
-  for (let bucket = 0, points = 0; ; ) {
+  for (let bucket = 0, points = 0; ;) {
     const logarithm = drawGamma(random, 10.2303 * 1.0225, 0.4871);
     if (logarithm > 13) continue;
     points += Math.exp(logarithm) / BUCKET_SECONDS;

@@ -27,7 +27,7 @@ const SLOWDOWN_BOUND_SECONDS = 10;
 export function replay({ jobs }: Trace, scheduler: TraceScheduler): ReadonlyMap<Job, number> {
   const starts = new Map<Job, number>();
   const running = new Map<Job, number>();
-  for (let next = 0; next < jobs.length || running.size > 0; ) {
+  for (let next = 0; next < jobs.length || running.size > 0;) {
     let nowSeconds = jobs[next]?.submitSeconds ?? Number.POSITIVE_INFINITY;
     for (const endSeconds of running.values()) nowSeconds = Math.min(nowSeconds, endSeconds);
     for (const [job, endSeconds] of running)

@@ -171,7 +171,7 @@ export async function waitFor<Value>(
   check: () => Value | false | undefined | Promise<Value | false | undefined>,
   intervalMs = 100,
 ): Promise<Value> {
-  for (const untilMs = performance.now() + WAIT_MS_MAX; performance.now() < untilMs; ) {
+  for (const untilMs = performance.now() + WAIT_MS_MAX; performance.now() < untilMs;) {
     const value = await check();
     if (value !== false && value !== undefined) return value;
     await pause(intervalMs);

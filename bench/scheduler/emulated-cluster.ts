@@ -77,7 +77,7 @@ export class EmulatedCluster {
    * replaced in the queue.
    */
   churn(count: number): void {
-    for (let placed = 0; placed < count; ) {
+    for (let placed = 0; placed < count;) {
       const { placements } = this.turn({
         placedMax: PLACEMENTS_PER_TURN,
         includeOfferQueues: false,
@@ -93,7 +93,7 @@ export class EmulatedCluster {
   }
 
   offerAll(): void {
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const turn = this.turn({ placedMax: PLACEMENTS_PER_TURN, includeOfferQueues: true });
       for (const { allocation } of turn.placements) this.allocations.push(allocation);
       more = turn.more;

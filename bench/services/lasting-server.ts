@@ -4,7 +4,7 @@
  * get a message every second.
  */
 import { createServer } from 'node:http';
-import { createServer as createHttp2Server } from 'node:http2';
+import { createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
 import { WebSocketServer } from 'ws';
 
 const SLOW_MS = 20_000;
@@ -31,7 +31,7 @@ function createWebSocketServer() {
 }
 
 function createGrpcServer() {
-  return createHttp2Server().on('stream', (stream, headers) => {
+  return createHttp2Server().on('stream', (stream: ServerHttp2Stream, headers) => {
     const reply = () => {
       stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
       return stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { formatEvent } from '../commands/cluster/events.ts';
 import { formatTaskExplanation } from '../commands/tasks/explain.ts';
@@ -55,8 +55,8 @@ const hostileText = fc.string({
   unit: fc.constantFrom(...`${esc}[31m<>"\\é🦕\n\t\r\0\u0007\u007f\u009b\u202e`),
 });
 
-test('only marked control characters are written, and JSON keeps its value', () => {
-  fc.assert(
+test('only marked control characters are written, and JSON keeps its value', async () => {
+  await fc.assert(
     fc.property(hostileText, (text) => {
       const shown = escapeControls(text);
       expect(shown).not.toMatch(/[^\P{Cc}\t\n]|\u202e/u);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createTimeParser, formatLocalTime } from './times.ts';
 
@@ -68,7 +68,7 @@ test.each(['BST', 'Europe/Berlim', 'CET-1CEST'])(
   },
 );
 
-test('a date is accepted exactly if it exists, and its offset is applied', () => {
+test('a date is accepted exactly if it exists, and its offset is applied', async () => {
   const pad = (value: number) => String(value).padStart(2, '0');
   const upTo = (max: number, min = 0) => fc.integer({ min, max });
   const dates = fc.tuple(upTo(2100, 1971), upTo(13), fc.oneof(upTo(32), upTo(31, 28)));
@@ -79,7 +79,7 @@ test('a date is accepted exactly if it exists, and its offset is applied', () =>
     fc.constantFrom('', ':'),
   );
   const parse = createTimeParser('past', now);
-  fc.assert(
+  await fc.assert(
     fc.property(
       dates,
       upTo(23),
@@ -102,9 +102,9 @@ test('a date is accepted exactly if it exists, and its offset is applied', () =>
   );
 });
 
-test('a printed time is read back in any zone', () => {
+test('a printed time is read back in any zone', async () => {
   const zones = fc.constantFrom(...Intl.supportedValuesOf('timeZone'));
-  fc.assert(
+  await fc.assert(
     fc.property(zones, fc.integer({ min: 1e9, max: 2e9 }), (zone, atSeconds) => {
       vi.stubEnv('TZ', zone);
       const text = formatLocalTime(atSeconds * 1000);

@@ -118,10 +118,7 @@ function buildBundle(program) {
     return false;
   }
   const { status } = require('node:child_process').spawnSync(
-    // A user's program may load the library on an older Node than the bundler needs.
-    Number.parseInt(process.versions.node, 10) < 24
-      ? join(root, 'node_modules/.bin/node')
-      : process.execPath,
+    process.execPath,
     [join(root, 'scripts/bundle-main.mjs'), cache, program],
     { stdio: ['ignore', 'ignore', 'inherit'], env: { ...process.env, NODE_OPTIONS: '' } },
   );

@@ -1,9 +1,7 @@
 /**
- * Installs the dependencies, Node 24 among them, before any other code of the project runs. This is
- * plain JavaScript for the host's own Node (20 or later).
- *
- * A clone installs from package-lock.json: only what running needs, until tests need more. An
- * installed package ships its dependencies and lacks only Node.
+ * Installs a clone's dependencies, its own Node among them, before any other code of the project
+ * runs. It installs from package-lock.json: only what running needs, until tests need more. An
+ * installed package ships its dependencies, and runs on the host's Node.
  */
 import { createRequire } from 'node:module';
 
@@ -15,21 +13,19 @@ const {
   accessSync,
   constants,
   existsSync,
-  mkdirSync,
   mkdtempSync,
   readFileSync,
-  renameSync,
   rmSync,
   writeFileSync,
 } = require('node:fs');
 const { createServer } = require('node:net');
-const { homedir, tmpdir } = require('node:os');
-const { dirname, join, resolve } = require('node:path');
+const { tmpdir } = require('node:os');
+const { join, resolve } = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { fileURLToPath } = require('node:url');
 
 export const root = resolve(fileURLToPath(import.meta.url), '../../..');
-const NODE_MAJOR = 24;
+export const NODE_MAJOR = 26;
 const LOCK_RETRY_MS = 200;
 const modules = join(root, 'node_modules');
 /** True in an installed package: npm does not pack the lock file. */
@@ -43,7 +39,7 @@ export const compileCache = join(modules, '.cache', 'mesozoo-compile');
  * the development dependencies. Waits for a concurrent install. Exits the process on failure.
  */
 export async function ensureInstalled({ dev = false } = {}) {
-  if (isPackage) return ensurePackageNode();
+  if (isPackage) return process.execPath;
   const lockText = readFileSync(join(root, 'package-lock.json'), 'utf8');
   const digest = sha256(lockText);
   const node = join(modules, '.bin', 'node');
@@ -57,11 +53,11 @@ export async function ensureInstalled({ dev = false } = {}) {
     const withDev = dev || existsSync(join(modules, 'vitest'));
     // An explicit flag overrides NODE_ENV.
     const scope = withDev ? '--include=dev' : '--omit=dev';
-    if (!isInstalled(lock, false)) await runNpmInClone('ci', scope);
+    if (!isInstalled(lock, false)) await runNpm('ci', scope);
     // Only development dependencies are missing. We add them with `npm install`, because `npm ci`
     // would first delete node_modules, from which a cluster may be running.
-    else if (!isInstalled(lock, withDev)) await runNpmInClone('install', '--no-save', scope);
-    if (readMajorVersion(node) !== NODE_MAJOR) await runNpmInClone('rebuild', 'node');
+    else if (!isInstalled(lock, withDev)) await runNpm('install', '--no-save', scope);
+    if (readMajorVersion(node) !== NODE_MAJOR) await runNpm('rebuild', 'node');
     if (readMajorVersion(node) !== NODE_MAJOR)
       fail(`Cannot install Node ${NODE_MAJOR}. Run "npm rebuild node" in ${root} to see why.`);
     // The binary is a hard link; the rest of its download is 60 MB of C headers.
@@ -69,11 +65,6 @@ export async function ensureInstalled({ dev = false } = {}) {
     writeFileSync(stampFile, `${digest} ${withDev ? 'dev' : 'run'}`);
   });
   return node;
-}
-
-/** Reports whether this process already runs on the required Node. */
-export function runsOnRequiredNode() {
-  return Number.parseInt(process.versions.node, 10) >= NODE_MAJOR;
 }
 
 /**
@@ -86,8 +77,7 @@ async function withInstallLock(install) {
     new Promise((settle, reject) => {
       const server = createServer((socket) => socket.destroy());
       server.once('error', (error) => (error.code === 'EADDRINUSE' ? settle() : reject(error)));
-      // Node versions disagree on whether a name is padded to the address's 108 bytes: fill them all.
-      server.listen(`\0mesozoo-install-${sha256(root)}`.padEnd(108, '-'), () => settle(server));
+      server.listen(`\0mesozoo-install-${sha256(root)}`, () => settle(server));
     });
   let lock = await tryLock();
   if (lock === undefined)
@@ -98,43 +88,6 @@ async function withInstallLock(install) {
   } finally {
     lock.close();
   }
-}
-
-/**
- * Returns the running Node if it is recent enough. Otherwise downloads Node once: into the package,
- * or into the user's cache if the package is read-only.
- */
-async function ensurePackageNode() {
-  if (runsOnRequiredNode()) return process.execPath;
-  // Only if needed, because a uid without an account may have no home directory.
-  const getCache = () => process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
-  const target = isWritable(modules)
-    ? join(modules, 'node')
-    : join(getCache(), 'mesozoo', `node-${NODE_MAJOR}`);
-  const node = join(target, 'bin', 'node');
-  if (!existsSync(node)) await withInstallLock(() => existsSync(node) || downloadNode(target));
-  return node;
-}
-
-/** Downloads the platform's package directly, because npm's package "node" needs an install script. */
-async function downloadNode(target) {
-  const name = nodePackageName();
-  mkdirSync(dirname(target), { recursive: true });
-  const work = mkdtempSync(join(dirname(target), '.node-'));
-  const removeWork = () => rmSync(work, { recursive: true, force: true });
-  process.once('exit', removeWork);
-  await runNpm(
-    `Fetching Node ${NODE_MAJOR}, once (npm install ${name})`,
-    ['install', `${name}@${NODE_MAJOR}`, '--prefix', work, '--ignore-scripts'],
-    work,
-  );
-  try {
-    renameSync(join(work, 'node_modules', name), target);
-  } catch (error) {
-    // Another copy of the package may have filled the user's cache first.
-    if (!existsSync(join(target, 'bin', 'node'))) throw error;
-  }
-  removeWork();
 }
 
 function nodePackageName() {
@@ -159,13 +112,9 @@ function readMajorVersion(node) {
   return probe.status === 0 ? Number.parseInt(probe.stdout.slice(1), 10) : undefined;
 }
 
-function runNpmInClone(...args) {
+/** Shows the elapsed time. Shows npm's own output only if npm fails. */
+async function runNpm(...args) {
   const title = `Installing the dependencies (npm ${args.join(' ')})`;
-  return runNpm(title, [...args, '--prefix', root], root);
-}
-
-/** Shows `title` with the elapsed time. Shows npm's own output only if npm fails. */
-async function runNpm(title, args, cwd) {
   const startedMs = Date.now();
   const { isTTY } = process.stderr;
   const showProgress = () =>
@@ -176,8 +125,8 @@ async function runNpm(title, args, cwd) {
   const cache = lacksNpmCache() ? mkdtempSync(join(tmpdir(), 'mesozoo-npm-')) : undefined;
   // This may run as a script of "npm pack --dry-run" or "npm install -g", whose options npm inherits.
   const options = ['--dry-run=false', '--global=false', '--no-audit', '--no-fund'];
-  const child = spawn('npm', [...args, ...options], {
-    cwd,
+  const child = spawn('npm', [...args, '--prefix', root, ...options], {
+    cwd: root,
     env: { ...process.env, ...(cache && { npm_config_cache: cache }) },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
@@ -196,7 +145,7 @@ async function runNpm(title, args, cwd) {
   clearInterval(timer);
   if (cache) rmSync(cache, { recursive: true, force: true });
   if (isTTY) process.stderr.write('\n');
-  if (status !== 0) fail(`${output.trim()}\n\n"npm ${args.join(' ')}" failed in ${cwd}.`);
+  if (status !== 0) fail(`${output.trim()}\n\n"npm ${args.join(' ')}" failed in ${root}.`);
 }
 
 /** Whether npm cannot create its default cache, as under `docker run --user`, where HOME is `/`. */

@@ -1,37 +1,38 @@
 #!/usr/bin/env node
 /**
- * Entry point for any Node from 20 on: installs the dependencies, then runs run-cli.cjs on Node 24.
+ * Entry point for the host's Node: installs the dependencies, then runs run-cli.cjs.
  * `mesozoo run FILE ARGUMENTS` runs another TypeScript file in the same way.
  */
 import { createRequire } from 'node:module';
+import { compileCache, ensureInstalled, isPackage, NODE_MAJOR, root } from './install.mjs';
 
 // install.mjs says why these are not imported.
 const require = createRequire(import.meta.url);
 const { spawn } = require('node:child_process');
-const { existsSync } = require('node:fs');
+const { existsSync, realpathSync } = require('node:fs');
 const { join, relative, resolve } = require('node:path');
 const { pathToFileURL } = require('node:url');
 
-const major = Number.parseInt(process.versions.node, 10);
-if (major < 20) {
+if (Number.parseInt(process.versions.node, 10) < NODE_MAJOR && !runsOnOwnNode()) {
   console.error(
-    `mesozoo needs Node 20 or later to start; this is Node ${process.versions.node}. See https://nodejs.org.`,
+    `mesozoo needs Node ${NODE_MAJOR} or later, but ${process.execPath} is ${process.versions.node}. Install it from https://nodejs.org.`,
   );
   process.exit(1);
 }
-const { compileCache, ensureInstalled, isPackage, root, runsOnRequiredNode } = await import(
-  './install.mjs'
-);
 
 const argv = process.argv.slice(2);
 // Benchmarks and test campaigns import development dependencies.
 const dev = argv[0] === 'run' && /^(bench|tests)\//.test(relative(root, argv[1] ?? ''));
 const node = await ensureInstalled({ dev });
-const command = join(root, 'cli/launcher/run-cli.cjs');
 
 if (argv[0] === 'run') runFile(argv[1], argv.slice(2));
-else if (!runsOnRequiredNode()) runNode(['--', command, ...argv]);
-else require(command);
+else require(join(root, 'cli/launcher/run-cli.cjs'));
+
+/** `mesozoo upgrade` links a new release to the Node of the running one, which may be 24. */
+function runsOnOwnNode() {
+  const own = join(root, 'node_modules/node/bin/node');
+  return existsSync(own) && realpathSync(own) === process.execPath;
+}
 
 function runFile(file, args) {
   // Without the hooks, only the files of a clone can import `mesozoo/…`.

@@ -1,4 +1,4 @@
-/** Runs the command line from its bundle (bundle-loader.cjs). Requires Node 24. */
+/** Runs the command line from its bundle (bundle-loader.cjs). */
 const { join } = require('node:path');
 const { runCommand, runProgram } = require('./bundle-loader.cjs');
 

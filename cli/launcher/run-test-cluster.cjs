@@ -1,4 +1,4 @@
-/** Runs the process behind `mesozoo/testing` from its bundle. Requires Node 24. */
+/** Runs the process behind `mesozoo/testing` from its bundle. */
 const { join } = require('node:path');
 const { runProgram } = require('./bundle-loader.cjs');
 

@@ -111,12 +111,7 @@ export const DISPLAYED_OPTIONS = [
   ...(['nice', 'time-min', 'input'] as const),
 ];
 type LabelName =
-  | (typeof DISPLAYED_OPTIONS)[number]
-  | 'name'
-  | 'kind'
-  | 'command'
-  | 'ntasks'
-  | 'submit-line';
+  (typeof DISPLAYED_OPTIONS)[number] | 'name' | 'kind' | 'command' | 'ntasks' | 'submit-line';
 
 let account: string | undefined;
 export const getOwnUser = () => (account ??= getCurrentAccount());

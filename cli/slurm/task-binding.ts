@@ -21,7 +21,7 @@ export const distributionSize: Reader<number> = {
 export function dealRanks(counts: readonly number[], size: number): number[][] {
   const ranks = counts.map((): number[] => []);
   const tasks = counts.reduce((sum, each) => sum + each);
-  for (let rank = 0; rank < tasks; )
+  for (let rank = 0; rank < tasks;)
     for (const [node, own] of ranks.entries())
       for (let turn = Math.min(size, counts[node]! - own.length); turn > 0; turn--)
         own.push(rank++);

@@ -87,7 +87,7 @@ export async function resolveElements(
   getElementId(index: number): string;
 }> {
   const runs: { run: TaskView; indices: Indices | undefined }[] = [];
-  for (let run: TaskView | undefined = task; run !== undefined; ) {
+  for (let run: TaskView | undefined = task; run !== undefined;) {
     const { array, labels }: TaskView['request'] = run.request;
     runs.push({ run, indices: array && getArrayIndices(array) });
     if (word !== task.name || labels?.retryOf === undefined) break;
@@ -203,7 +203,7 @@ export async function* listTaskBatches(
   const { fields, ...unprojected } = filter;
   const request: TaskFilter = { ...filter, order: 'oldest', limit: limits.listPage };
   const tasks: TaskView[] = [];
-  for (let last: TaskView | undefined, more = true; more; ) {
+  for (let last: TaskView | undefined, more = true; more;) {
     // The cursor is a number, because the oldest tasks may expire while we read.
     const fromNumber = last && last.number + 1;
     const page: TaskPage<TaskView> = await readTaskPage(connection, {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { readPagesAhead } from './read-ahead.ts';
 
@@ -20,7 +20,7 @@ const countDown = (length: number) => Array.from({ length }, (_, index) => lengt
 
 test('lists each task once and in order, whatever the gaps and the sizes of the pages', () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.subarray(countDown(200)),
       fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 }),
       async (numbers, sizes) => {

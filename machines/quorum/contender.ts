@@ -8,13 +8,7 @@
 import { setup } from 'xstate';
 
 export type ContenderState =
-  | 'entering'
-  | 'waiting'
-  | 'holding'
-  | 'cancelling'
-  | 'releasing'
-  | 'left'
-  | 'lost';
+  'entering' | 'waiting' | 'holding' | 'cancelling' | 'releasing' | 'left' | 'lost';
 
 export type ContenderEvent = 'NODE_CREATED' | 'ACQUIRED' | 'LEAVE_REQUESTED' | 'NODE_GONE' | 'LOST';
 

@@ -18,13 +18,7 @@ export interface SessionContext {
 }
 
 export type SessionChartEvent =
-  | 'ATTACHED'
-  | 'OWNER_LOST'
-  | 'EXPIRED'
-  | 'REOPENED'
-  | 'CLOSE_REQUESTED'
-  | 'CLOSE_SENT'
-  | 'CLOSED';
+  'ATTACHED' | 'OWNER_LOST' | 'EXPIRED' | 'REOPENED' | 'CLOSE_REQUESTED' | 'CLOSE_SENT' | 'CLOSED';
 
 /** The actions that the client implements. */
 export const sessionEffects = ['notifyListeners', 'detachQueues', 'startClosing'] as const;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { describe, expect, test } from 'vitest';
 import { scaleRuns } from '../../tests/long-form.ts';
@@ -59,8 +59,8 @@ describe('decode', () => {
     expect(decode(bytes).value).toEqual({ a: expected });
   });
 
-  test('never throws anything but BAD_REQUEST, whatever the bytes', () => {
-    fc.assert(
+  test('never throws anything but BAD_REQUEST, whatever the bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         try {
           const { value } = decode(bytes);
@@ -103,8 +103,8 @@ describe('MessagePack replies can be read by statically typed languages', () => 
   });
 });
 
-test('values round-trip in both formats', () => {
-  fc.assert(
+test('values round-trip in both formats', async () => {
+  await fc.assert(
     fc.property(
       fc.dictionary(
         // The decoder renames this one key, to prevent prototype pollution.

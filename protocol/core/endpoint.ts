@@ -42,8 +42,7 @@ export interface AuditDetails {
  * requests are always logged, and `reply` is empty for them.
  */
 export type EndpointAudit<Request, Reply> =
-  | 'none'
-  | ((request: Request, reply: Partial<Reply>) => AuditDetails | undefined);
+  'none' | ((request: Request, reply: Partial<Reply>) => AuditDetails | undefined);
 
 /** Carries the type of a reply. Replies are not validated at run time. */
 export interface ReplyType<Reply> {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { expect, test } from 'vitest';
 import { scaleRuns } from '../../tests/long-form.ts';
@@ -8,7 +8,7 @@ const packr = new Packr({ useRecords: false });
 const decodeStrings = (payload: Uint8Array) =>
   Array.from(findStrings(payload), (bytes) => Buffer.from(bytes).toString());
 
-test('strings of any length are found between values of every type', () => {
+test('strings of any length are found between values of every type', async () => {
   const length = fc.constantFrom(0, 1, 15, 16, 31, 32, 255, 256, 65_535, 65_536);
   const text = length.map((count) => 'x'.repeat(count));
   const other = fc.oneof(
@@ -22,7 +22,7 @@ test('strings of any length are found between values of every type', () => {
     length.map((count) => Buffer.alloc(count, 0xa5)),
     fc.constantFrom(0xa5, 0x1_00a5).map((count) => new Array(count).fill(0)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(other, text), { maxLength: 6 }), (pairs) => {
       const texts = pairs.map(([, one]) => one);
       expect(decodeStrings(packr.pack({ name: pairs }))).toEqual(['name', ...texts]);

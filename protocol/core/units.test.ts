@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseQuota } from '../resources/role-quota.ts';
 import { parseMebibytes, parseSeconds } from './units.ts';
@@ -49,7 +49,7 @@ test.each([
 const gap = fc.constantFrom('', ' ');
 const junk = fc.constantFrom(...'x-+,;/%');
 
-test('a duration is the sum of its terms in any spelling, and no stray character is ignored', () => {
+test('a duration is the sum of its terms in any spelling, and no stray character is ignored', async () => {
   const units = [
     [604_800, 'w week weeks'],
     [86_400, 'd D day days'],
@@ -64,7 +64,7 @@ test('a duration is the sum of its terms in any spelling, and no stray character
     })),
   );
   const durations = fc.tuple(...terms).chain((all) => fc.subarray(all, { minLength: 1 }));
-  fc.assert(
+  await fc.assert(
     fc.property(durations, junk, fc.nat(), (some, stray, position) => {
       const text = some.map((one) => one.text).join('');
       expect(parseSeconds(text)).toBe(some.reduce((sum, { seconds }) => sum + seconds, 0));
@@ -75,11 +75,11 @@ test('a duration is the sum of its terms in any spelling, and no stray character
   );
 });
 
-test('a size means the same in any spelling, also in a quota', () => {
+test('a size means the same in any spelling, also in a quota', async () => {
   const units = ['B', 'k K kB Ki KiB', 'm M MB Mi MiB', 'g G gb Gi GiB', 't T TB Ti TiB'].flatMap(
     (names, power) => names.split(' ').map((name) => ({ name, bytes: 1024 ** power })),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat(400),
       gap,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { formatRules, isWritableAsRules, parseRule, parseRules } from './constraint-rules.ts';
 import { type Constraint, constraints } from './constraints.ts';
@@ -40,8 +40,8 @@ const rule = fc
     return { text: list, meaning: [{ attribute, ...condition }] };
   });
 
-test('rules mean the same as options, on one line and in a request, and can be written again', () => {
-  fc.assert(
+test('rules mean the same as options, on one line and in a request, and can be written again', async () => {
+  await fc.assert(
     fc.property(fc.array(rule, { maxLength: 5 }), (rules) => {
       const texts = rules.map(({ text }) => text);
       const meaning = rules.flatMap((one) => one.meaning);
@@ -55,10 +55,10 @@ test('rules mean the same as options, on one line and in a request, and can be w
   );
 });
 
-test('a constraint that is called writable keeps its meaning as a rule', () => {
+test('a constraint that is called writable keeps its meaning as a rule', async () => {
   const text = fc.string({ unit: fc.constantFrom(...'ab ,=!~:*'), maxLength: 4 });
   const fields = fc.constantFrom('equals', 'not', 'like');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(word, text), fields, text, (attribute, field, value) => {
       const constraint = { attribute, [field]: value };
       if (isWritableAsRules(constraint))

@@ -56,12 +56,7 @@ export const LISTED_HOST = '*host';
  * volumes moves.
  */
 export type Requirement =
-  | 'move'
-  | 'directory'
-  | 'runtime'
-  | 'permission'
-  | 'prerequisite'
-  | 'separation';
+  'move' | 'directory' | 'runtime' | 'permission' | 'prerequisite' | 'separation';
 
 /** Only the constraints that the master adds to a task have `requirement`. */
 export type Constraint = z.output<typeof constraint> & {

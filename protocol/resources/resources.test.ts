@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   addResources,
@@ -59,7 +59,7 @@ test('a thousand tenths add up to exactly a hundred: three decimals, as in Mesos
   expect(sum.cpus).toBe(100);
 });
 
-test('subtracting and adding back restores the original resources', () => {
+test('subtracting and adding back restores the original resources', async () => {
   const ranges = fc
     .uniqueArray(fc.integer({ min: 1, max: 60 }), { maxLength: 30 })
     .map(
@@ -69,7 +69,7 @@ test('subtracting and adding back restores the original resources', () => {
           NOTHING,
         ).ports,
     );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 8000 }),
       ranges,
@@ -110,10 +110,10 @@ test.each([
   expect(resourceRequest.safeParse(request).success).toBe(false);
 });
 
-test('port ranges are subtracted and compared like sets of numbers', () => {
+test('port ranges are subtracted and compared like sets of numbers', async () => {
   const numbers = fc.subarray(Array.from({ length: 20 }, (_, index) => index));
   const of = (ports: number[]) => some({ ports: orderedPorts(ports.map((port) => [port, port])) });
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, numbers, (a, b) => {
       const left = a.filter((port) => !b.includes(port));
       expect(subtractResources(of(a), of(b))).toEqual(of(left));

@@ -41,7 +41,7 @@ export function listIncidents(services: readonly ServiceSummary[], nowMs: number
     let cause: Blocker = { kind: 'service', name };
     // We follow `blockedBy` to the first cause. Rollbacks can leave the dependencies of different
     // versions in a cycle, so we stop at a cause that we have seen.
-    for (const seen = new Set<Blocker>(); !seen.has(cause); ) {
+    for (const seen = new Set<Blocker>(); !seen.has(cause);) {
       seen.add(cause);
       cause = findService(cause)?.blockedBy ?? cause;
     }

@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the syntax of environment files
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseEnvFile } from './env-file.ts';
 
@@ -45,7 +45,7 @@ test('refuses lines that double a value again and again', () => {
   expect(() => read('H=$H$H\n'.repeat(64))).toThrow('longer than 1 MiB');
 });
 
-test('a value comes back from each way to write it, and a reference never reads it again', () => {
+test('a value comes back from each way to write it, and a reference never reads it again', async () => {
   const unit = fc.constantFrom(...'aH \t\n#="\'\\${}:-ü😀', '${H}', '$H');
   const write = (value: string) => [
     `"${value.replace(/["\\$]/g, '\\$&')}"`,
@@ -55,7 +55,7 @@ test('a value comes back from each way to write it, and a reference never reads 
   ];
   const before = fc.constantFrom('A=', ' A = ', 'export A=', '\n# it\'s "\nA=');
   const after = fc.constantFrom('', ' ', ' # it\'s "$', '\n');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit }), before, after, (value, start, end) => {
       for (const written of write(value))
         expect(read(`${start}${written}${end}\nB=<\${A}>\nC="\${U:-$A}"`)).toEqual({

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { COMMENT_LINES, decodePem, decodeSecret, decodeText, decodeVerbatim } from './user-text.ts';
 
@@ -10,10 +10,10 @@ const encoders = [
   (text: string) => Buffer.from(`\uFEFF${text}`, 'utf16le').swap16(),
 ];
 
-test('neither the encoding nor the line ends change a text', () => {
+test('neither the encoding nor the line ends change a text', async () => {
   const line = fc.string({ unit: 'binary' }).map((text) => text.replace(/[\0\r\n\uFEFF]/g, ''));
   const ending = fc.constantFrom('\n', '\r\n', '\r');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(line), ending, fc.constantFrom(...encoders), (lines, end, encode) => {
       expect(decodeText(encode(lines.join(end)), 'f')).toBe(lines.join('\n'));
       expect(decodeVerbatim(encode(lines.join(end)), 'f')).toBe(lines.join(end));

@@ -17,7 +17,7 @@ import { limits } from '#protocol/core/limits.ts';
 import { toReadableJson } from './readable.ts';
 
 /** The version of `@statelyai/inspect` whose event format this module produces. */
-export const STATELY_INSPECT_VERSION = '0.7.2';
+export const STATELY_INSPECT_VERSION = '0.7.3';
 
 /** The state of an actor at one point in time. */
 export interface ActorCapture {

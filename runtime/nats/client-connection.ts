@@ -111,11 +111,7 @@ export async function connectCluster(
   options: ConnectTimeouts & Abortable & SharingOptions = {},
 ): Promise<Connection> {
   const { url, cluster, credentials, tls } = address;
-  // `mesozoo/client` also runs on Node 20, which lacks Promise.withResolvers.
-  let revokeLogin: (error: MesozooError) => void = noop;
-  const loginRevoked = new Promise<MesozooError>((resolve) => {
-    revokeLogin = resolve;
-  });
+  const { promise: loginRevoked, resolve: revokeLogin } = Promise.withResolvers<MesozooError>();
   const connected: Omit<ConnectedUser, 'drain' | 'certificateExpiryMs'> =
     shareConnection(options, silentLog, revokeLogin) ??
     (await connectUser({

@@ -43,7 +43,7 @@ export async function* pages<Name extends ListName, Field extends PropertyKey = 
   request: ExactRequest<Name, Field>,
   options?: RequestOptions,
 ): AsyncGenerator<CallReply<Name>> {
-  for (let cursor = {}; ; ) {
+  for (let cursor = {}; ;) {
     const page = await call<Name>(name, { ...request, ...cursor }, options);
     const last = getItems(name, page).at(-1);
     yield page;

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import dns, { type OptAnswer } from 'dns-packet';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, expect, it } from 'vitest';
 import { reservePort } from '#tests/support/nats-server.ts';
 import { DnsZone } from './dns-zone.ts';
@@ -109,7 +109,7 @@ it('answers pipelined queries over TCP, up to the first garbage', async () => {
   expect(received).toHaveLength(2 * (2 + received.readUInt16BE()));
 });
 
-it('answers a damaged query with a valid message or not at all, and never a response', () => {
+it('answers a damaged query with a valid message or not at all, and never a response', async () => {
   const zone = new DnsZone();
   zone.update(entries);
   const changes = fc.array(fc.tuple(fc.nat(query.length - 1), fc.nat(255)), { maxLength: 4 });
@@ -121,5 +121,5 @@ it('answers a damaged query with a valid message or not at all, and never a resp
     expect(dns.decode(response).id).toBe(damaged.readUInt16BE());
     expect(zone.respond(response, 'udp')).toBeUndefined();
   });
-  fc.assert(property, { numRuns: 2000 });
+  await fc.assert(property, { numRuns: 2000 });
 });

@@ -44,7 +44,7 @@ export function truncateAndSync(path: string, bytes: number, rewriteFrom: number
     ftruncateSync(descriptor, bytes);
     const unsynced = new Uint8Array(Math.max(0, bytes - rewriteFrom));
     const length = readSync(descriptor, unsynced, 0, unsynced.length, rewriteFrom);
-    for (let done = 0; done < length; )
+    for (let done = 0; done < length;)
       done += writeSync(descriptor, unsynced, done, length - done, rewriteFrom + done);
     fsyncSync(descriptor);
   });

@@ -7,7 +7,7 @@ type Pieces = readonly Uint8Array[];
 const writeVector = promisify(writev);
 
 export async function writeFully(descriptor: number, at: number, pieces: Pieces): Promise<void> {
-  for (let done = 0, bytes = sumByteLengths(pieces); done < bytes; )
+  for (let done = 0, bytes = sumByteLengths(pieces); done < bytes;)
     done += (await writeVector(descriptor, skipBytes(pieces, done), at + done)).bytesWritten;
 }
 

@@ -26,7 +26,6 @@ export async function compileLibrary(...plugins: Plugin[]): Promise<OutputChunk[
     input: ENTRIES,
     cwd: root,
     platform: 'node',
-    transform: { target: 'node20' },
     treeshake: { moduleSideEffects: (id) => id.startsWith(join(root, 'node_modules')) },
     plugins: [selfContained, withoutJetStream, plainMessagePack, ...plugins],
     // By default, the bundler leaves such an import for the user's program to fail on.

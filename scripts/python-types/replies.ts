@@ -10,7 +10,7 @@ import {
   SymbolFlags,
   type Type,
   TypeFlags,
-} from 'typescript/unstable/sync';
+} from 'typescript/sync';
 import { taskStates } from '../../protocol/tasks/task-states.ts';
 import { formatLiteral, formatUnion, PythonModule, toClassName } from './module.ts';
 
@@ -44,7 +44,9 @@ export function formatReplyTypes(): string {
   try {
     // The whole project would take ten times as long to load.
     const config = join(import.meta.dirname, 'tsconfig.json');
-    const { program, checker } = api.updateSnapshot({ openProjects: [config] }).getProject(config)!;
+    const { program, checker } = api
+      .createSnapshot({ openProjects: [config] })
+      .getConfiguredProject(config)!;
     for (const [file, exported, name] of REPLIES) {
       const source = program.getSourceFile(join(root, 'protocol/tasks', file))!;
       const symbol = checker.getMemberInModuleExports(

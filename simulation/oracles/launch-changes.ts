@@ -35,7 +35,7 @@ export class LaunchChanges {
     const parse = () =>
       operation.kind === 'delete'
         ? undefined
-        : JSON.parse(new TextDecoder().decode(operation.data));
+        : JSON.parse(new TextDecoder().decode(operation.data!));
     const [, frameworkId, attemptId] = launchPath.exec(operation.path) ?? [];
     if (frameworkId !== undefined && attemptId !== undefined) {
       yield { frameworkId, attemptId, node: parse() };

@@ -2,12 +2,7 @@
  * The operator's commands and their replies. The records survive crashes of the operator's process.
  */
 export type CommandName =
-  | 'role.set'
-  | 'role.remove'
-  | 'policy.set'
-  | 'cluster.drain'
-  | 'cluster.undrain'
-  | 'cluster.gone';
+  'role.set' | 'role.remove' | 'policy.set' | 'cluster.drain' | 'cluster.undrain' | 'cluster.gone';
 
 export interface OperatorCommand {
   /**

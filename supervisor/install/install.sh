@@ -115,7 +115,7 @@ install_node() {
   if [ -n "$local_node" ]; then
     mkdir -p "${node%/*}" && ln -sf "$local_node" "$node"
   elif [ "$local_platform" = "$platform" ]; then
-    fail "the cluster's Node $node_version does not run on this host ($("$node" --version 2>&1 | head -n 1)): install Node $node_version or later, and run the command again."
+    fail "the cluster's Node $node_version does not run on this host ($("$node" --version 2>&1 | head -n 1)): install the library that it lacks (\"apt-get install libatomic1\"), or Node $node_version or later, and run the command again."
   else
     fail "this host is $local_platform, but the cluster has Node for $platform only: install npm (\"apt-get install npm\") with access to its registry, or Node $node_version or later, and run the command again."
   fi

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import type { StateImage } from '#actors/coord/znodes/image.ts';
 import { internAcl } from '#actors/coord/znodes/model/acl.ts';
@@ -291,7 +291,7 @@ function fuzz(
   const original = readFileSync(file(name));
   const changes = fc.noBias(fc.tuple(fc.nat(end - 1), fc.integer({ min: 1, max: 255 })));
   return fc.assert(
-    fc.asyncProperty(changes, async ([offset, mask]) => {
+    fc.property(changes, async ([offset, mask]) => {
       edit(file(name), () => repair(Buffer.from(original.with(offset, original[offset]! ^ mask))));
       await read().then(check, (error) =>
         expect(error.code, error.stack).toBe('BAD_ZOOKEEPER_DATA'),
@@ -321,7 +321,7 @@ test('a coord can load whatever is imported from a malformed log with correct ch
   unpack('log-only-3.4');
   const original = readFileSync(file('log.1'));
   return fuzz('log.1', original.findLastIndex(Boolean), expectLoadable, (bytes) => {
-    for (let start = 28; original.readInt32BE(start - 4) > 0; ) {
+    for (let start = 28; original.readInt32BE(start - 4) > 0;) {
       const end = start + original.readInt32BE(start - 4);
       bytes.writeUInt32BE(computeChecksum(bytes.subarray(start, end)), start - 8);
       start = end + 13;

@@ -82,7 +82,7 @@ export class RecordStream {
   private async fill(): Promise<boolean> {
     if (this.unread.length > RECORD_BYTES_MAX) return false;
     const parts = [this.unread];
-    for (let added = 0; added <= this.unread.length; ) {
+    for (let added = 0; added <= this.unread.length;) {
       const { done, value } = await this.chunks.next();
       if (done) break;
       parts.push(value);

@@ -115,7 +115,7 @@ export class NatsServers {
     const deadlineMs = performance.now() + START_MS;
     const mayWait = () => isRunning() && performance.now() < deadlineMs;
     // The roles' passwords may be rotated during the wait.
-    for (let revision = ''; revision !== configuration.revision && mayWait(); ) {
+    for (let revision = ''; revision !== configuration.revision && mayWait();) {
       revision = configuration.revision;
       const pidFiles = configuration.writeWithoutRevokedSubscriptions();
       if (pidFiles.length === 0) return;

@@ -2,7 +2,6 @@
 import { execFile } from 'node:child_process';
 import {
   copyFileSync,
-  existsSync,
   globSync,
   mkdirSync,
   mkdtempSync,
@@ -24,8 +23,7 @@ import { startCluster, type TestCluster } from '../cluster/harness.ts';
 import { installPackage } from '../support/npm.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-/** The host's own Node may be older than ours. */
-const node = existsSync('/usr/bin/node') ? '/usr/bin/node' : process.execPath;
+const node = process.execPath;
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-client-'));
 const project = join(directory, 'project');
 const LIBRARY_OUTPUT = { stdout: 'TASK_FINISHED true\n', stderr: '' };
@@ -164,7 +162,6 @@ describe('a typed program', { timeout: 300_000 }, () => {
 
 it("mesozoo/testing serves Vitest's parallel workers, and cleans up after a killed one", async () => {
   linkModule('vitest');
-  linkModule('mesozoo/node_modules/node/bin/node', process.execPath);
   const files = ['stopped.test.mts', 'killed.test.mts'];
   for (const file of files) copyProgram('vitest-suite.ts', file);
   const home = join(directory, 'home');

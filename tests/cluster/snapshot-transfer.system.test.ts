@@ -71,7 +71,7 @@ it('a coord that missed many writes catches up from a snapshot', async () => {
   cluster.start(lagging);
   // The peers keep serving during the catch-up, and those writes must not be lost either.
   let written = 0;
-  for (let hasCaughtUp = false; !hasCaughtUp; ) {
+  for (let hasCaughtUp = false; !hasCaughtUp;) {
     const later = { path: `/absence/later-${written}` };
     expect((await requestJson(client, 'mz.znode.create', later, 20_000)).error).toBeUndefined();
     written += 1;

@@ -115,7 +115,7 @@ const FOLDED_LENGTH_MAX = 24;
 
 function fold(gaps: readonly number[]): string {
   const parts: string[] = [];
-  for (let at = 0; at < gaps.length; ) {
+  for (let at = 0; at < gaps.length;) {
     let best = { length: 1, count: 1 };
     for (let length = 1; length <= FOLDED_LENGTH_MAX; length++) {
       let end = at + length;

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { createContext, Script } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, test } from 'vitest';
 import { type ErrorCode, MesozooError } from '#protocol/core/errors.ts';
 import { isLong } from '../long-form.ts';
@@ -48,14 +48,11 @@ export async function fuzzTarget({ samples, parse, errors = [], runs = 80 }: Tar
     const allocated = countUsedBytes() - before;
     if (allocated > ALLOCATION_BYTES_MAX) throw new Error(`the parser took ${allocated} bytes`);
   };
-  const { failed, counterexample, errorInstance, seed } = await fc.check(
-    fc.asyncProperty(mutated(valid), parseMutated),
-    { numRuns: isLong ? LONG_FACTOR * runs : runs, endOnFailure: true, timeout: HANG_MS },
-  );
-  if (failed) {
-    const input = JSON.stringify(counterexample?.[0][0].toString('latin1'));
-    throw new Error(`${errorInstance}\nseed ${seed}, input ${input}`, { cause: errorInstance });
-  }
+  await fc.assert(fc.property(mutated(valid), parseMutated), {
+    numRuns: isLong ? LONG_FACTOR * runs : runs,
+    endOnFailure: true,
+    plugins: [fc.timeout(HANG_MS), fc.defaultReporter({ includeErrorInReport: true })],
+  });
   // Last, to show also that no input has broken the parser for later ones.
   for (const [index, bytes] of valid.entries()) await parse(bytes, index);
 }

@@ -1,5 +1,5 @@
 /** Changes a valid input a little, so that most of it still parses. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeUtf8, detectFormat, pack, unpack } from '#protocol/core/codec.ts';
 import { mutate } from '../mesos/mutation.ts';
 

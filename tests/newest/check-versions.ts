@@ -3,7 +3,6 @@
  * could pass with the usual ones.
  */
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { startCluster } from '../cluster/harness.ts';
 import { javaShell } from '../zookeeper/support/java-shell.ts';
@@ -12,17 +11,13 @@ import { NEWEST } from './versions.ts';
 const cluster = await startCluster({ coords: 1, masters: 1, agents: 1 });
 try {
   for (const name of ['coord-1', 'master-1', 'agent-1']) {
-    const version = execFileSync(`/proc/${cluster.pidOf(name)}/exe`, ['--version']);
-    assert.equal(String(version), `v${NEWEST.node}\n`, name);
     // Node prints deprecations and unknown V8 flags as plain text.
     assert.doesNotMatch(readFileSync(`${cluster.directory}/logs/${name}.log`, 'utf8'), /^[^{\n]/m);
   }
-  const doctor = spawnSync('cli/mesozoo', ['doctor', '--nats', cluster.natsUrl]);
   const client = await cluster.client();
   const { protocol } = client as unknown as { protocol: { transport: { version: string } } };
   const shell = await javaShell(`127.0.0.1:${cluster.memberPorts[0]!.client}`, ['version']);
   const running = {
-    node: /Node ([\d.]+)/.exec(String(doctor.stdout))?.[1],
     natsServer: client.info?.version,
     natsJs: protocol.transport.version,
     zooKeeper: /CLI version: ([\d.]+)/.exec(shell)?.[1],

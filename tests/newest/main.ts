@@ -1,13 +1,11 @@
 /**
  * `npm test -- newest [VITEST ARGUMENTS]`: runs the client suites with the newest supported
- * releases. The launchers always start the Node in their own `node_modules`, so the tests run in a
- * copy of the working tree, in which that Node is replaced.
+ * releases. The tests run in a copy of the working tree, in which their NATS client is replaced.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
   chmodSync,
   cpSync,
-  existsSync,
   globSync,
   mkdirSync,
   mkdtempSync,
@@ -17,10 +15,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { latestNats } from '../hosts/latest-nats.ts';
 import { requirePrerequisites } from '../prerequisites/install.ts';
 import { listPrerequisites } from '../prerequisites/table.ts';
+import { ensureNpmPackage } from '../support/npm.ts';
 import { ensureJars } from '../zookeeper/support/maven.ts';
 import { NEWEST } from './versions.ts';
 
@@ -36,15 +35,6 @@ const NETWORK_TESTS = ['runtime/net/', 'runtime/nats/', 'runtime/proxy/', 'tests
 const root = resolve(import.meta.dirname, '../..');
 const cache = join(root, 'node_modules/.cache');
 
-/** Returns a `node_modules` with this `NAME@VERSION`. */
-function ensureNpmPackage(spec: string): string {
-  const prefix = join(cache, basename(spec));
-  const options = ['--prefix', prefix, '--ignore-scripts', '--no-audit', '--no-fund'];
-  if (!existsSync(join(prefix, 'package-lock.json')))
-    execFileSync('npm', ['install', ...options, spec], { stdio: 'inherit' });
-  return join(prefix, 'node_modules');
-}
-
 /** Shares the third-party programs in the cache, but nothing that is built from our sources. */
 function copyWorkingTree(copy: string): void {
   const copyEntries = (directory: string, skipped: RegExp) => {
@@ -55,21 +45,15 @@ function copyWorkingTree(copy: string): void {
   chmodSync(copy, 0o755);
   mkdirSync(join(copy, 'node_modules/.cache'), { recursive: true });
   copyEntries('.', /^(node_modules|\.mesozoo)$/);
-  copyEntries('node_modules', /^(\.cache|node)$/);
+  copyEntries('node_modules', /^\.cache$/);
   for (const name of readdirSync(cache).filter((name) => !/^(mesozoo|package)/.test(name)))
     symlinkSync(join(cache, name), join(copy, 'node_modules/.cache', name));
 }
 
-function replaceNode(copy: string): void {
-  const name = `node-${process.platform}-${process.arch}`;
-  const node = join(ensureNpmPackage(`${name}@${NEWEST.node}`), name, 'bin/node');
-  cpSync(node, join(copy, 'node_modules/node/bin/node'));
-}
-
 /** Below `tests/`, the name `nats` then resolves to nats.js 3. mesozoo itself keeps version 2. */
-function replaceNatsClient(copy: string): void {
+async function replaceNatsClient(copy: string): Promise<void> {
   const modules = join(copy, 'tests/node_modules');
-  cpSync(ensureNpmPackage(`@nats-io/transport-node@${NEWEST.natsJs}`), modules, {
+  cpSync(await ensureNpmPackage(`@nats-io/transport-node@${NEWEST.natsJs}`), modules, {
     recursive: true,
   });
   cpSync(join(import.meta.dirname, 'nats-adapter.mjs'), join(modules, 'nats/index.mjs'));
@@ -96,12 +80,10 @@ const copy = mkdtempSync(join(tmpdir(), 'mesozoo-newest-'));
 process.on('SIGINT', () => undefined);
 try {
   copyWorkingTree(copy);
-  replaceNode(copy);
-  replaceNatsClient(copy);
+  await replaceNatsClient(copy);
   const env = {
     ...process.env,
     PATH: `${copy}/node_modules/.bin:${dirname(latestNats.path)}:${process.env.PATH}`,
-    MESOZOO_TEST_NODE_24: process.execPath,
     MESOZOO_ZOOKEEPER_CLIENT: globSync(classPath).join(':'),
   };
   const options = { cwd: copy, env, stdio: 'inherit' } as const;

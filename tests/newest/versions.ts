@@ -2,7 +2,6 @@
 import { latestNats } from '../hosts/latest-nats.ts';
 
 export const NEWEST = {
-  node: '26.15.1',
   natsServer: latestNats.version,
   natsJs: '3.5.0',
   zooKeeper: '3.10.0',

@@ -30,7 +30,8 @@ mesozoo() {
     'up '* | 'join '*) set -- "$@" --port-offset ${portOffset} ;;
     'upgrade rollback' | 'upgrade '*.tgz) set -- "$@" \${UPGRADE_TIMEOUT:+--timeout $UPGRADE_TIMEOUT} ;;
   esac
-  "${process.execPath}" "\${INSTALLATION:-${root}}/cli/launcher/mesozoo.mjs" "$@"
+  local from="\${INSTALLATION:-${root}}"
+  "$from/node_modules/node/bin/node" "$from/cli/launcher/mesozoo.mjs" "$@"
 }`;
   const natsUrl = `nats://127.0.0.1:${4222 + portOffset}`;
   const env: NodeJS.ProcessEnv = {

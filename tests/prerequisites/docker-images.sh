@@ -6,7 +6,7 @@
 # A missing plug-in is unpacked into node_modules/.cache. A missing image is pulled. If no registry is reachable, the
 # script builds a substitute from Debian's packages and the Node in node_modules/, which needs root:
 #   mesozoo-test/debian   Debian's minimal system, without documentation (only as the base of the next image)
-#   mesozoo-test/node     the same plus Node 24 and npm, with the user and entrypoint of node:24-bookworm-slim
+#   mesozoo-test/node     the same plus Node 26 and npm, with the user and entrypoint of node:26-bookworm-slim
 #   mesozoo-test/nats     nats-server on busybox, with the entrypoint of nats:2.10-alpine
 # A substitute contains this host's npm settings, so never push one.
 set -euo pipefail
@@ -88,11 +88,11 @@ provide_image() {
 
 make_debian() {
   has_image $debian_image && return
-  is_root || die "cannot pull node:24-$suite-slim: get it with \"docker load\", or name another image of Node 24 in MESOZOO_NODE_IMAGE"
+  is_root || die "cannot pull node:26-$suite-slim: get it with \"docker load\", or name another image of Node 26 in MESOZOO_NODE_IMAGE"
   say "building $debian_image"
-  # The hook avoids the usrmerge package, which would pull in perl.
+  # The hook avoids the usrmerge package, which would pull in perl. Node needs libatomic1.
   TMPDIR=$work mmdebstrap --quiet --mode=root --variant=minbase \
-    --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr --include=usr-is-merged \
+    --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr --include=usr-is-merged,libatomic1 \
     --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-include=/usr/share/doc/*/copyright' \
     --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/info/*' \
     --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/lintian/*' \
@@ -177,5 +177,5 @@ make_nats() {
 # Two prerequisites may ask for the plug-ins at once.
 { flock 9; provide_plugins; } 9<"$0"
 [ "${1:-}" != plugins ] || exit 0
-provide_image MESOZOO_NODE_IMAGE node:24-$suite-slim $node_image make_node
+provide_image MESOZOO_NODE_IMAGE node:26-$suite-slim $node_image make_node
 provide_image MESOZOO_NATS_IMAGE nats:2.10-alpine $nats_image make_nats

@@ -13,6 +13,7 @@ import { packCheckout } from '../operations/upgrade/release.ts';
 import { findBrowser } from '../support/browser.ts';
 import { ensureCondaProgram, explainMissingProgram } from '../support/conda.ts';
 import { findGo } from '../support/go.ts';
+import { ensureNode24 } from '../support/node-24.ts';
 import {
   ensureNotebookPackages,
   ensurePythonModule,
@@ -57,8 +58,8 @@ const library = (name: string) => `/usr/lib/*/${name}.so.*`;
 const pythonModule = (name: string) => `/usr/lib/python3/dist-packages/${name}`;
 const jdk = { 'default-jdk-headless': 'javac' };
 const compiler = { gcc: 'gcc', 'libc6-dev': '/usr/include/unistd.h' };
-const virtualenv = { 'python3-venv': () => findPython() !== undefined };
-const explainMissingGo = () => (findGo() ? undefined : 'install Go 1.24 or later');
+const explainMissingPython = () => (findPython() ? undefined : 'install Python 3.15 or later');
+const explainMissingGo = () => (findGo() ? undefined : 'install Go 1.27 or later');
 
 const COMPOSE_SUITES = [
   'tests/chaos/',
@@ -407,22 +408,23 @@ const table = {
   },
   Spark: {
     suites: ['tests/workloads/spark/', 'tests/workloads/tools/hdfs.'],
-    packages: { ...jdk, ...virtualenv },
+    packages: jdk,
+    explainMissing: explainMissingPython,
     download: ['Spark from PyPI', ensureSpark],
   },
   "Spark's examples": {
     suites: ['tests/workloads/spark/differential/examples.'],
-    packages: virtualenv,
+    explainMissing: explainMissingPython,
     download: ['NumPy, pandas and PyArrow from PyPI', ensureExamplesPython],
   },
   "Slurm's clients": {
     suites: ['tests/cluster/slurm/tools.', 'tests/workloads/tools/slurm-tools.'],
-    packages: virtualenv,
+    explainMissing: explainMissingPython,
     download: ['Snakemake and dask-jobqueue from PyPI', ensurePythonTools],
   },
   submitit: {
     suites: ['tests/cluster/slurm/jobs.'],
-    packages: virtualenv,
+    explainMissing: explainMissingPython,
     download: ['submitit from PyPI', ensureSubmitit],
   },
   PyTorch: {
@@ -439,12 +441,12 @@ const table = {
       'tests/operations/upgrade/logins.',
       'tests/operations/rotation/rotation.w',
     ],
-    packages: virtualenv,
+    explainMissing: explainMissingPython,
     download: ['nats-py, msgpack and cloudpickle from PyPI', ensurePythonModule],
   },
   Jupyter: {
     suites: ['tests/python/', 'tests/hosts/lab/python/', 'tests/architecture/languages.'],
-    packages: { 'python3-venv': '/usr/lib/python3*/ensurepip' },
+    explainMissing: explainMissingPython,
     download: ['Jupyter, matplotlib, mypy and pyright from PyPI', ensureNotebookPackages],
   },
   "Mesos' clients": {
@@ -454,7 +456,7 @@ const table = {
       explainMissingGo() ?? (findPython310() ? undefined : 'install Python 3.10, for pymesos'),
     download: [
       "Mesos' clients from npm, PyPI and Go",
-      () => Promise.all([ensureNpmClients(), ensureMesosGo(), ensurePymesos()]),
+      () => Promise.all([ensureNpmClients(), ensureMesosGo(), ensurePymesos(), ensureNode24()]),
     ],
   },
   MPICH: {
@@ -471,8 +473,8 @@ const table = {
   },
   'other MPI libraries': {
     suites: ['tests/workloads/mpi/one-host.', 'tests/workloads/mpi/two-hosts.'],
-    packages: { ...virtualenv, 'libpmi2-0-dev': '/usr/lib/*/libpmi2.so' },
-    explainMissing: () => explainMissingProgram('mpirun'),
+    packages: { 'libpmi2-0-dev': '/usr/lib/*/libpmi2.so' },
+    explainMissing: () => explainMissingPython() ?? explainMissingProgram('mpirun'),
     download: ['Open MPI 5 from conda-forge', () => ensureCondaProgram('mpirun')],
   },
   'npm package': {

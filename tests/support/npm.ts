@@ -1,7 +1,7 @@
-/** Installs packed packages with the real npm, as a user's project does. */
+/** Installs packages with the real npm, as a user's project does. */
 import { type ExecFileException, execFile } from 'node:child_process';
-import { rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, rmSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
 /**
@@ -24,6 +24,15 @@ export function installGlobalPackage(
 ): Promise<void> {
   const args = ['--global', '--prefix', prefix, '--prefer-offline', tarball];
   return install(args, join(prefix, 'lib/node_modules'), env);
+}
+
+/** Returns a `node_modules` with this `NAME@VERSION`, which is downloaded once for each clone. */
+export async function ensureNpmPackage(spec: string): Promise<string> {
+  const prefix = resolve(import.meta.dirname, '../../node_modules/.cache', basename(spec));
+  const modules = join(prefix, 'node_modules');
+  if (!existsSync(join(prefix, 'package-lock.json')))
+    await install(['--prefix', prefix, '--ignore-scripts', spec], modules, process.env);
+  return modules;
 }
 
 /**

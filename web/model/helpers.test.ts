@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { getBackoffMs } from '../live/backoff.ts';
 import {
@@ -15,9 +15,9 @@ import { countPerBucket, getTicks, shiftRangeTo } from './timeline.ts';
 import { formatHash, parseMoment, parseOpenCharts } from './url-hash.ts';
 
 describe('the URL hash', () => {
-  test('round-trips any session ids', () => {
+  test('round-trips any session ids', async () => {
     const id = fc.string({ minLength: 1, unit: 'grapheme' });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(id, { maxLength: 5 }), (open) => {
         expect(parseOpenCharts(formatHash(open))).toEqual(open);
       }),

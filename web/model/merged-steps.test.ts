@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { History } from './history.ts';
 import { findAdjacentStep, MergedSteps } from './merged-steps.ts';
@@ -12,7 +12,7 @@ function move(history: History, sessionId: string, at: number, status = 'active'
   ]);
 }
 
-test('always equals a full merge, for any event order and any open charts', () => {
+test('always equals a full merge, for any event order and any open charts', async () => {
   const action = fc.record({
     who: fc.integer({ min: 0, max: 2 }),
     at: fc.integer({ min: 0, max: 30 }),
@@ -20,7 +20,7 @@ test('always equals a full merge, for any event order and any open charts', () =
     open: fc.subarray(ids),
     look: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 60 }), (actions) => {
       const history = new History(25);
       const merged = new MergedSteps();

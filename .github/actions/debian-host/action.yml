@@ -3,17 +3,22 @@ description: Installs what .ci/run expects of a Debian 12 host.
 runs:
   using: composite
   steps:
+    - name: Install the library that Node needs
+      shell: bash
+      run: apt-get install -y --no-install-recommends libatomic1
     - uses: actions/setup-node@v4
-      with: { node-version: 20 }
+      with: { node-version: 26 }
     - uses: actions/setup-go@v5
       with: { go-version: stable, cache: false }
     - uses: mamba-org/setup-micromamba@v2
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
-    - name: Install Python 3.10 and a compiler, for pymesos
+    - name: Install Python 3.15, and 3.10 with a compiler for pymesos
       shell: bash
       run: |
         apt-get install -y --no-install-recommends gcc libc6-dev
-        micromamba create --yes --prefix /opt/python-3.10 --channel conda-forge python=3.10
-        ln -s /opt/python-3.10/bin/python3.10 /usr/local/bin/
+        for version in 3.10 3.15; do
+          micromamba create --yes --prefix /opt/python-$version --channel conda-forge python=$version
+          ln -s /opt/python-$version/bin/python$version /usr/local/bin/
+        done

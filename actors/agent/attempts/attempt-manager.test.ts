@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { addResources, contains, NOTHING } from '#protocol/resources/resources.ts';
@@ -185,7 +185,7 @@ describe('resources', () => {
     expect(world.states('c.1')).toEqual(['TASK_RUNNING']);
   });
 
-  it('are never overcommitted, for any launches and crashes', () => {
+  it('are never overcommitted, for any launches and crashes', async () => {
     const step = fc.oneof(
       fc.record({
         do: fc.constant('launch' as const),
@@ -196,7 +196,7 @@ describe('resources', () => {
       fc.record({ do: fc.constantFrom('end', 'kill', 'abandon'), which: fc.nat(30) }),
       fc.record({ do: fc.constantFrom('crash', 'wait') }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const world = AgentWorld.registered();
         let count = 0;

@@ -37,7 +37,7 @@ export function readFrames(bytes: Uint8Array): Frames {
   const payloads: Uint8Array[] = [];
   let end = 0;
   let corruptBytes = 0;
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const payload = payloadAt(bytes, view, offset);
     if (payload === undefined) {
       offset++;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { StatusUpdate } from '#protocol/agents/messages.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -34,8 +34,8 @@ describe('frames', () => {
   const payload = fc.uint8Array({ minLength: 1, maxLength: 40 });
   const payloads = fc.array(payload, { minLength: 1, maxLength: 8 });
 
-  it('are read as they were written', () => {
-    fc.assert(
+  it('are read as they were written', async () => {
+    await fc.assert(
       fc.property(payloads, (written) => {
         const frames = readFrames(Buffer.concat(written.map(frame)));
         expect(frames.payloads.map((bytes) => [...bytes])).toEqual(
@@ -46,8 +46,8 @@ describe('frames', () => {
     );
   });
 
-  it('that are cut anywhere lose only the last', () => {
-    fc.assert(
+  it('that are cut anywhere lose only the last', async () => {
+    await fc.assert(
       fc.property(payloads, fc.nat(), (written, cut) => {
         const whole = written.map(frame);
         const last = whole.at(-1)!;
@@ -123,7 +123,7 @@ describe('the replayed state', () => {
     expect([...replay(records).attempts.values()]).toMatchObject(attempts as object[]);
   });
 
-  it('is the same after compaction', () => {
+  it('is the same after compaction', async () => {
     const record = fc.oneof(
       fc.constantFrom('a.1', 'b.1', 'c.1').map(attempt),
       fc
@@ -150,7 +150,7 @@ describe('the replayed state', () => {
         .constantFrom('a.1', 'b.1')
         .map((attemptId): JournalRecord => ({ kind: 'forgotten', attemptIds: [id(attemptId)] })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(record), (records) => {
         // The numbers increase, as those of real updates do.
         let number = 0;

@@ -184,19 +184,16 @@ function toAcquirable(deps: RecipeDeps, factory: ContenderFactory): Acquirable {
       const giveUp = new AbortController();
       // The controller is its own abort reason, which tells our timeout from the caller's abort.
       const timer = deps.clock.after(waitMs, () => giveUp.abort(giveUp));
-      // Not AbortSignal.any, whose timeout signals Node 20 may garbage-collect before they fire.
-      const abort = () => giveUp.abort(signal?.reason);
-      if (signal?.aborted) abort();
-      const listener = listenForAbort(signal, abort);
-      return acquire(deps, factory, giveUp.signal)
+      return acquire(
+        deps,
+        factory,
+        AbortSignal.any(signal ? [signal, giveUp.signal] : [giveUp.signal]),
+      )
         .catch((error) => {
           if (error !== giveUp) throw error;
           return undefined;
         })
-        .finally(() => {
-          timer.cancel();
-          listener.stop();
-        });
+        .finally(() => timer.cancel());
     },
   };
 }

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { formatVersions } from '#protocol/core/formats.ts';
 import { type MemberId, makeBallot } from '#protocol/core/ids.ts';
@@ -88,7 +88,7 @@ describe.each(rows)('$type', ({ messages, encoded, decode, again }) => {
     }
   });
 
-  test('is rejected or decoded as another message if bytes are changed', () => {
+  test('is rejected or decoded as another message if bytes are changed', async () => {
     const change = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }));
     const changes = fc.array(change, { minLength: 1, maxLength: 4 });
     const anyChange = fc.property(fc.constantFrom(...encoded), changes, (whole, changed) => {
@@ -96,15 +96,15 @@ describe.each(rows)('$type', ({ messages, encoded, decode, again }) => {
       for (const [at, byte] of changed) damaged[at % damaged.length] = byte;
       neverCrashes(damaged);
     });
-    fc.assert(anyChange, { numRuns: scaleRuns(300) });
+    await fc.assert(anyChange, { numRuns: scaleRuns(300) });
   });
 
-  test('is rejected or decoded as another message with arbitrary bytes after the header', () => {
+  test('is rejected or decoded as another message with arbitrary bytes after the header', async () => {
     const head = encoded[0]!.subarray(0, 3);
     const anyRest = fc.property(fc.uint8Array({ maxLength: 100 }), (rest) =>
       neverCrashes(Uint8Array.of(...head, ...rest)),
     );
-    fc.assert(anyRest, { numRuns: scaleRuns(300) });
+    await fc.assert(anyRest, { numRuns: scaleRuns(300) });
   });
 
   function neverCrashes(damaged: Uint8Array): void {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isLong, scaleRuns } from '#tests/long-form.ts';
 import { FakeStorage } from '../../testing/fake-storage.ts';
@@ -403,7 +403,7 @@ describe('corruption of synced data', () => {
 });
 
 describe('any history of batches, crashes and torn writes', () => {
-  it('recovers everything reported as saved, and nothing that was never written', () => {
+  it('recovers everything reported as saved, and nothing that was never written', async () => {
     const step = fc.oneof(
       { weight: 6, arbitrary: fc.constant('append' as const) },
       { weight: 3, arbitrary: fc.constant('settleOne' as const) },
@@ -411,7 +411,7 @@ describe('any history of batches, crashes and torn writes', () => {
       { weight: 1, arbitrary: fc.constant('lazy' as const) },
       { weight: 2, arbitrary: fc.nat({ max: 400 }) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 60 }),
         fc.constantFrom(150, 400, 100_000),

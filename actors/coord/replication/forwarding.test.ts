@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Ballot, MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -192,14 +192,14 @@ describe('the stream from a session owner to the leader', () => {
     expect(submit('system')).toThrow('already waiting');
   });
 
-  it('delivers every operation once and in order despite loss, duplication and delay', () => {
+  it('delivers every operation once and in order despite loss, duplication and delay', async () => {
     const event = fc.record({
       add: fc.nat({ max: 3 }),
       deliver: fc.array(fc.nat({ max: 9 }), { maxLength: 4 }),
       settle: fc.boolean(),
       newLeader: fc.nat({ max: 19 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(event, { maxLength: 60 }), (events) => {
         const outbox = new Outbox(one, 'run', 0);
         let ballot = 257;

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { InFlightTable } from './in-flight-table.ts';
 
-test('behaves like an ordered map, also when tags wrap around while old entries remain', () => {
+test('behaves like an ordered map, also when tags wrap around while old entries remain', async () => {
   const firstTag = fc.constantFrom(0, 2 ** 31 - 100, 2 ** 32 - 100);
   const deletedAt = fc.array(fc.option(fc.nat(), { freq: 2 }), { minLength: 600, maxLength: 900 });
-  fc.assert(
+  await fc.assert(
     fc.property(firstTag, deletedAt, fc.integer({ min: 0, max: 80 }), (first, steps, staying) => {
       const kept = new InFlightTable<{ tag: number }>(first);
       const known: { tag: number }[] = [];

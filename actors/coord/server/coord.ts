@@ -238,7 +238,7 @@ export class CoordActor implements Actor {
     components.scheduler.startSlice();
     // Applying a slot or confirming a read can create new work, such as a session's next write. We
     // repeat until there is none, so that this work does not wait for another turn.
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       components.leaderTracker.refresh();
       components.dispatcher.forward();
       this.propose(components);

@@ -139,7 +139,7 @@ export class SessionExpiry {
     if (this.needsFullScan) this.trackAll(state, runningMs);
     const expired: SessionView[] = [];
     const currentBucket = toBucket(runningMs);
-    for (let checksLeft = CHECKS_MAX; checksLeft > 0 && this.nextBucket < currentBucket; ) {
+    for (let checksLeft = CHECKS_MAX; checksLeft > 0 && this.nextBucket < currentBucket;) {
       const bucket = this.nextBucket;
       const sessions = this.buckets.get(bucket) ?? [];
       this.buckets.delete(bucket);

@@ -1,5 +1,5 @@
 /** The state machine against a naive model, over random sequences of operations. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { formatVersions } from '#protocol/core/formats.ts';
 import type { MemberId, SessionIncarnation, Slot } from '#protocol/core/ids.ts';
@@ -298,8 +298,8 @@ function drain(reader: SnapshotReader): Uint8Array[] {
 const steps = fc.array(step, { minLength: 1, maxLength: 60 });
 
 describe('the state machine', () => {
-  test('matches the naive model in results and state', () => {
-    fc.assert(
+  test('matches the naive model in results and state', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const run = new Run();
         for (const next of all) run.take(next);
@@ -309,8 +309,8 @@ describe('the state machine', () => {
     );
   });
 
-  test('always has the digest that is recomputed from a snapshot', () => {
-    fc.assert(
+  test('always has the digest that is recomputed from a snapshot', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const run = new Run();
         for (const next of all) {
@@ -324,8 +324,8 @@ describe('the state machine', () => {
     );
   });
 
-  test('restored at any moment continues like one that never stopped', () => {
-    fc.assert(
+  test('restored at any moment continues like one that never stopped', async () => {
+    await fc.assert(
       fc.property(steps, steps, (first, then) => {
         const run = new Run();
         for (const next of first) run.take(next);
@@ -338,8 +338,8 @@ describe('the state machine', () => {
     );
   });
 
-  test('has snapshots that show the state at their start', () => {
-    fc.assert(
+  test('has snapshots that show the state at their start', async () => {
+    await fc.assert(
       fc.property(steps, steps, fc.integer({ min: 20, max: 500 }), (first, then, chunkBytes) => {
         const run = new Run();
         for (const next of first) run.take(next);
@@ -360,9 +360,9 @@ describe('the state machine', () => {
     );
   });
 
-  test('is the same whether or not results and digests are requested', () => {
+  test('is the same whether or not results and digests are requested', async () => {
     const looked = fc.record({ next: step, needsResult: fc.boolean(), isSummed: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(looked, { minLength: 1, maxLength: 60 }), (all) => {
         const run = new Run();
         const { state } = run.driver;
@@ -395,8 +395,8 @@ describe('the state machine', () => {
     );
   });
 
-  test('is the same however operations are batched, except for the slot', () => {
-    fc.assert(
+  test('is the same however operations are batched, except for the slot', async () => {
+    await fc.assert(
       fc.property(fc.array(znodeOperation, { minLength: 1, maxLength: 30 }), (operations) => {
         const one = new Driver();
         const many = new Driver();
@@ -417,7 +417,7 @@ describe('the state machine', () => {
 });
 
 describe('malformed entries', () => {
-  test('never make apply throw, and change only the counters', () => {
+  test('never make apply throw, and change only the counters', async () => {
     const driver = new Driver();
     const own = driver.open();
     own.write(create('/a', { data: 'x' }));
@@ -433,7 +433,7 @@ describe('malformed entries', () => {
       }),
     ]);
     const before = driver.state.get('/a', []);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array({ maxLength: 60 }),

@@ -47,9 +47,7 @@ export type RequestInput = Partial<Omit<ResourcesRequest, 'resources' | 'constra
   readonly constraints?: readonly ResourcesRequest['constraints'][number][];
 };
 export type ExplainTarget =
-  | { requestId: string; skipQueuePosition?: boolean }
-  | { taskId: Id }
-  | { request: RequestInput };
+  { requestId: string; skipQueuePosition?: boolean } | { taskId: Id } | { request: RequestInput };
 /** An id in Mesos' form, as in TaskStatus and Offer. */
 interface Id {
   readonly value: string;

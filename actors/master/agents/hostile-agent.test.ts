@@ -3,7 +3,7 @@
  * consistent, and tasks on other hosts continue.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { pack } from '#protocol/core/codec.ts';
 import { formatVersions } from '#protocol/core/formats.ts';
@@ -89,9 +89,9 @@ const message = fc.oneof(
   of('leaving', { restarts: fc.boolean() }),
 );
 
-test('no forged message from a host harms the leader or a task on another host', () => {
+test('no forged message from a host harms the leader or a task on another host', async () => {
   const step = fc.tuple(message, one(1, 1, 300, 3000));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 30 }), (steps) => {
       const cluster = new SmallCluster();
       const master = cluster.master('m1');

@@ -28,14 +28,7 @@ export const ALL = '';
  * `revocableUsed` is part of `used`.
  */
 export type Kind =
-  | 'allocated'
-  | 'offered'
-  | 'reserved'
-  | 'used'
-  | 'total'
-  | 'lendable'
-  | 'lent'
-  | 'revocableUsed';
+  'allocated' | 'offered' | 'reserved' | 'used' | 'total' | 'lendable' | 'lent' | 'revocableUsed';
 export const usageKey = (kind: Kind, resource: string) => `${kind} ${resource}`;
 
 /**

@@ -26,5 +26,4 @@ type WithoutCaller<Call> = Call extends unknown ? Omit<Call, 'framework_id' | 's
 
 /** A call that changes state. The framework learns the outcome from events, not from the reply. */
 export type MutatingCall =
-  | WithoutCaller<CallWithoutReply>
-  | { readonly type: 'ACCEPT'; readonly accept: Acceptance };
+  WithoutCaller<CallWithoutReply> | { readonly type: 'ACCEPT'; readonly accept: Acceptance };

@@ -50,8 +50,7 @@ export interface DeferredHandler<Request, Reply> {
 
 /** The function form returns the reply, or throws MesozooError. */
 export type Handler<Request, Reply> =
-  | ((request: Request, caller: Caller) => Reply)
-  | DeferredHandler<Request, Reply>;
+  ((request: Request, caller: Caller) => Reply) | DeferredHandler<Request, Reply>;
 
 export function toDeferred(handler: Handler<unknown, object>): DeferredHandler<unknown, object> {
   if (typeof handler !== 'function') return handler;

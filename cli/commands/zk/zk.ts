@@ -352,7 +352,7 @@ async function listDescendants(context: Context, options: ZkOptions, tops: reado
   const parents = [...tops];
   // Nothing has changed since this zxid, so `changed` has only the large and unreadable subtrees.
   const changedSince = Number.MAX_SAFE_INTEGER;
-  for (let visited = 0; visited < parents.length; ) {
+  for (let visited = 0; visited < parents.length;) {
     const batch = parents.slice(visited, visited + BATCH_SIZE);
     visited += batch.length;
     const listings = await Promise.all(

@@ -72,7 +72,7 @@ export async function openLog({ commit, toCreate, toDelete, list, read, verifyOw
     if (endIndex === collectedIndex) return;
     const used = new Set<string | undefined>(store.leaseDeadlinesMs.keys().map(toName));
     for (const { index, entry } of store.listVersions()) used.add(toName(index)).add(entry.part);
-    for (let after = toName(0), end = toName(endIndex); after < end; ) {
+    for (let after = toName(0), end = toName(endIndex); after < end;) {
       const names = await list('/log', after);
       const unused = names.filter((name) => name < end && !used.has(name));
       const operations = unused.map((name) => toDelete(`/log/${name}`));
@@ -98,7 +98,7 @@ export async function openLog({ commit, toCreate, toDelete, list, read, verifyOw
   async function load(head: number): Promise<Store> {
     const names: string[] = [];
     // The listing ends at the head, because another adapter may append faster than this one lists.
-    for (let after = toName(0), end = toName(head); after < end; ) {
+    for (let after = toName(0), end = toName(head); after < end;) {
       const page = await list('/log', after);
       names.push(...page.filter((name) => Number(name) <= head));
       after = page.at(-1) ?? end;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { scaleRuns } from '../../../tests/long-form.ts';
 import { limits } from '../../core/limits.ts';
@@ -76,7 +76,7 @@ describe.each([JSON_TYPE, PROTOBUF_TYPE] as const)('%s', (mediaType) => {
     });
   });
 
-  test('a call with a corrupted byte is either rejected or can be encoded in both formats', () => {
+  test('a call with a corrupted byte is either rejected or can be encoded in both formats', async () => {
     const name = 'executor.Call';
     const whole = Uint8Array.from(
       encodeMessage(name, buildFullMessage(getDescriptor(name)) as never, mediaType),
@@ -92,7 +92,7 @@ describe.each([JSON_TYPE, PROTOBUF_TYPE] as const)('%s', (mediaType) => {
       JSON.parse(writeJson(name, call));
       encodeMessage(name, call, PROTOBUF_TYPE);
     };
-    fc.assert(fc.property(fc.nat(whole.length - 1), fc.nat(255), holds), {
+    await fc.assert(fc.property(fc.nat(whole.length - 1), fc.nat(255), holds), {
       seed: 18,
       numRuns: scaleRuns(300),
     });

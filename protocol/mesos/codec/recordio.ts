@@ -27,7 +27,7 @@ export class RecordReader {
    */
   push(chunk: Uint8Array): Uint8Array[] {
     const records: Uint8Array[] = [];
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       this.#record ??= this.#readLength(chunk[at++]!);
       if (this.#record === undefined) continue;
       const part = chunk.subarray(at, at + this.#record.length - this.#filled);

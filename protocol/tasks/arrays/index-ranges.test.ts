@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { IndexSet, parseIndices } from './index-ranges.ts';
 
@@ -22,8 +22,8 @@ test.each(['', '5-1', '1-5,3', 'a', '1-5:0', '-1', '1..5', '1,'])('%j is refused
   expect(parseIndices(text)).toBeUndefined();
 });
 
-test('a set contains what was added in any order, and round-trips through its text', () => {
-  fc.assert(
+test('a set contains what was added in any order, and round-trips through its text', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 40 })), (indices) => {
       const set = new IndexSet();
       for (const index of indices) set.add(index);
@@ -40,8 +40,8 @@ test('a set contains what was added in any order, and round-trips through its te
   );
 });
 
-test('adding a range equals adding each of its indices to a plain set', () => {
-  fc.assert(
+test('adding a range equals adding each of its indices to a plain set', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(40), fc.nat(40))), (ranges) => {
       const [set, plain] = [new IndexSet(), new Set<number>()];
       for (const [first, last] of ranges) {

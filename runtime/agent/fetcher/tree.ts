@@ -45,7 +45,7 @@ export class SafeTree {
     if (escapesRoot(name)) throw escapeError(name);
     const parts = name.split('/');
     let real = '.';
-    for (let links = 0; parts.length > 0; ) {
+    for (let links = 0; parts.length > 0;) {
       const next = join(real, parts.shift()!);
       const path = this.resolvePath(next);
       const found = lstatSync(path, { throwIfNoEntry: false });

@@ -38,7 +38,7 @@ export function readSandbox(root: string, path: string, from: number, length: nu
     const isOutput = path === 'stdout' || path === 'stderr';
     const file = await open(fdPath);
     try {
-      for (let offset = Math.min(from, size); ; ) {
+      for (let offset = Math.min(from, size); ;) {
         const buffer = Buffer.alloc(Math.min(length, size - offset));
         const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
         const data = buffer.subarray(0, bytesRead);

@@ -243,7 +243,7 @@ async function copy(path: string, staging: string, { read, roots, signal }: Arti
   const digest = createHash('sha256');
   let bytes = 0;
   async function* pieces() {
-    for (let size = Number.POSITIVE_INFINITY; bytes < size; ) {
+    for (let size = Number.POSITIVE_INFINITY; bytes < size;) {
       const chunk = await read('read', roots, path, bytes, limits.fileChunkBytes).catch((error) => {
         throw toFileError(error, path);
       });

@@ -49,7 +49,7 @@ export async function* readChunks(
     window.push({ length, reply });
     requestedUpTo += length;
   };
-  for (let offset = from; offset < to; ) {
+  for (let offset = from; offset < to;) {
     while (window.length < REQUESTS_IN_FLIGHT && requestedUpTo < to) request();
     const { length, reply } = window.shift()!;
     const data = (await reply).data.subarray(0, length);

@@ -115,7 +115,7 @@ async function findSets(
   const last = [...indices.ranges()].at(-1)![1];
   await forEachConcurrently(source.agents, CONCURRENCY, async (agent) => {
     const request = connect(agent);
-    for (let first = [...indices.ranges()][0]![0]; ; ) {
+    for (let first = [...indices.ranges()][0]![0]; ;) {
       const { sets, more } = await request({ do: 'listArtifacts', first, last });
       for (const set of sets) {
         // A task that has run more than once may have left a set on several agents. The latest

@@ -372,7 +372,7 @@ export class LocalTaskFiles implements TaskFiles {
   private async *fetchSources(taskId: string, signal: AbortSignal): AsyncGenerator<InputSource> {
     const isJoined = parseJoinedHost(this.opened!.agentId) !== undefined;
     const name = isJoined ? 'agent.request.inputs' : 'task.inputs';
-    for (let from: number | undefined = 0; from !== undefined; ) {
+    for (let from: number | undefined = 0; from !== undefined;) {
       const send = () => this.requests.call(name, { taskId, from });
       const page: CallReply<typeof name> = await withRetries(
         send,

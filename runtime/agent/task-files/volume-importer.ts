@@ -165,7 +165,7 @@ class Import {
     write: (data: Uint8Array) => Promise<unknown>,
   ): Promise<string> {
     const hash = createHash('sha256');
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const { data, digests } = await this.request({ do: 'readVolume', id, transferId, offset });
       // Others may be filling the disk, and the agent's journal or a coord may be on it.
       this.requireSpace(data.length);

@@ -39,7 +39,7 @@ export async function* streamUrl(url: string, options: DownloadOptions): AsyncGe
   let response: IncomingMessage | undefined;
   try {
     const request = { env, signal, tunnelTimeoutMs: stallMs, headers: { accept: '*/*' } };
-    for (let [next, redirects, retries] = [new URL(url), 0, 0]; ; ) {
+    for (let [next, redirects, retries] = [new URL(url), 0, 0]; ;) {
       response = await sendRequest(next, request);
       const { statusCode = 0, headers } = response;
       if (statusCode === 200) break;

@@ -37,7 +37,7 @@ export function readCaFromEnv(env: Readonly<Record<string, string | undefined>>)
 function decodeCaData(data: string): string | undefined {
   let pem = '';
   try {
-    for (let rest = Buffer.from(data, 'base64'); rest.length > 0; ) {
+    for (let rest = Buffer.from(data, 'base64'); rest.length > 0;) {
       const first = new X509Certificate(rest);
       pem += first.toString();
       rest = rest.subarray(first.raw.length);

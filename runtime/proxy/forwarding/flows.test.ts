@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { type Flow, FlowSet } from './flows.ts';
 
 const createFlow = (): Flow => ({ getActivity: () => 'busy', close: () => undefined });
 
-it('has the same members as a Set, also after repeated deletions', () => {
-  fc.assert(
+it('has the same members as a Set, also after repeated deletions', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(7), { minLength: 5 }), (deletions) => {
       const flows = Array.from({ length: 8 }, createFlow);
       const [actual, expected] = [new FlowSet(), new Set(flows)];

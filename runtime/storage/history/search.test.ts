@@ -29,7 +29,7 @@ afterAll(() => database.close());
 
 function readAll(hints: SearchHints): Columns[] {
   const rows: Columns[] = [];
-  for (let page: SearchPage | undefined; page === undefined || page.next; ) {
+  for (let page: SearchPage | undefined; page === undefined || page.next;) {
     page = database.searchCompacted(hints, page?.next, 7);
     rows.push(...page.rows);
   }

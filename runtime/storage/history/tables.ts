@@ -109,7 +109,7 @@ export class SqliteTables implements Tables<Row> {
   *listOldest(table: TableName, beforeMs: number): Generator<Row> {
     const page = `SELECT rowid AS rowid, id, number, array, endedAtMs FROM ${table}
       WHERE (endedAtMs, rowid) > (?, ?) AND endedAtMs < ? ORDER BY endedAtMs, rowid LIMIT ${ROWS_PER_STEP}`;
-    for (let last = { endedAtMs: -Infinity, rowid: 0 }; ; ) {
+    for (let last = { endedAtMs: -Infinity, rowid: 0 }; ;) {
       const rows = this.connection.rows<Row>(page, last.endedAtMs, last.rowid, beforeMs);
       yield* rows;
       if (rows.length < ROWS_PER_STEP) return;

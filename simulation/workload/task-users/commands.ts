@@ -45,12 +45,7 @@ export const commands = {
 } satisfies Record<string, (context: CommandContext) => CallBody>;
 
 export type Action =
-  | keyof typeof commands
-  | 'submit'
-  | 'repeat'
-  | 'openSession'
-  | 'schedule'
-  | 'drain';
+  keyof typeof commands | 'submit' | 'repeat' | 'openSession' | 'schedule' | 'drain';
 /** The relative frequency of each action. */
 export type RequestMix = Readonly<Partial<Record<Action, number>>>;
 

@@ -1,5 +1,5 @@
 /** Tests the checker on valid and invalid histories, and against the brute-force checker. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { scaleRuns } from '../../long-form.ts';
 import { isLinearizable } from './brute-force.ts';
@@ -150,8 +150,8 @@ describe('the search and the brute-force checker', () => {
       .map(([[at, length], ...rest]) => set(at, at + length, ...rest)),
   );
 
-  it('agree on arbitrary histories', () => {
-    fc.assert(
+  it('agree on arbitrary histories', async () => {
+    await fc.assert(
       fc.property(fc.array(operation, { maxLength: 6 }), (history) => {
         const verdict = check(history, initial).kind === 'linearizable';
         expect(verdict).toBe(isLinearizable(history, initial));
@@ -160,8 +160,8 @@ describe('the search and the brute-force checker', () => {
     );
   });
 
-  it('agree on valid histories with one reply changed', () => {
-    fc.assert(
+  it('agree on valid histories with one reply changed', async () => {
+    await fc.assert(
       fc.property(
         fc.array(operation, { minLength: 2, maxLength: 7 }),
         fc.nat(),

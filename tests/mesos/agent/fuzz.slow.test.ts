@@ -2,7 +2,7 @@
  * Fuzzes the agent API with unusual values and corrupt bytes, while clients disconnect and commands
  * and tasks exit.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeMessage, PROTOBUF_TYPE } from '#protocol/mesos/codec/codec.ts';
 import { enums } from '#protocol/mesos/schema/agent.ts';
@@ -96,7 +96,7 @@ function buildRequest(step: Step): Request {
   return { path, body: bytes, headers: { 'Content-Type': PROTOBUF_TYPE, Accept: PROTOBUF_TYPE } };
 }
 
-test('the agent survives, responds once to each call, and runs nothing under another account', () => {
+test('the agent survives, responds once to each call, and runs nothing under another account', async () => {
   let commands = 0;
   const property = fc.property(fc.array(step, { minLength: 40, maxLength: 40 }), (steps) => {
     const world = new AgentApiWorld();
@@ -119,6 +119,6 @@ test('the agent survives, responds once to each call, and runs nothing under ano
     expect(responses.filter(({ isEnded }) => !isEnded)).toEqual([]);
     commands += processes.execs.length;
   });
-  fc.assert(property, { seed: 18, numRuns: 100 });
+  await fc.assert(property, { seed: 18, numRuns: 100 });
   expect(commands).toBeGreaterThan(50);
 });

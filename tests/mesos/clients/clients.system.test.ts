@@ -18,6 +18,7 @@ import {
 } from 'vitest';
 import { longMasterSessionEnv, startCluster, type TestCluster } from '../../cluster/harness.ts';
 import { launchBrowser } from '../../support/browser.ts';
+import { ensureNode24 } from '../../support/node-24.ts';
 import { ensureMesosGo, ensureNpmClients, ensurePymesos } from './install.ts';
 
 // A hook may have to compile its client.
@@ -87,7 +88,7 @@ describe('from npm', () => {
       `${(await waitForMasters()).standby}`,
     ];
     // This client does not work on Node 26 (findings/node-http-merges-chunks.sh).
-    const node = process.env.MESOZOO_TEST_NODE_24 ?? process.execPath;
+    const node = await ensureNode24();
     const { code, output } = await start(node, args, { NODE_PATH: modules }).ended;
     for (const name of ['sleeper-1', 'sleeper-2'])
       expect(output).toMatch(

@@ -1,6 +1,6 @@
 /** Fuzzes the scheduler API with mutated calls: no actor crashes, and no resources leak. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeMessage, PROTOBUF_TYPE } from '#protocol/mesos/codec/codec.ts';
 import { fromJson } from '#protocol/mesos/codec/json-reader.ts';
@@ -123,7 +123,7 @@ function sendMutatedCall(cluster: VirtualCluster, framework: HttpFramework, pick
   return call.type === 'SUBSCRIBE' ? cluster.request({ path, body }) : framework.send(body);
 }
 
-test('no call crashes the master or an agent', () => {
+test('no call crashes the master or an agent', async () => {
   const check = (seed: number) => {
     const random = new SeededRandom(seed);
     const pick: Pick = (items) => items[Math.floor(random.next() * items.length)]!;
@@ -153,5 +153,5 @@ test('no call crashes the master or an agent', () => {
     const [{ total, available }] = cluster.requestNats('mz.cluster.state', {}).agents;
     expect(available).toEqual(total);
   };
-  fc.assert(fc.property(fc.nat(), check), { numRuns: 1, endOnFailure: true });
+  await fc.assert(fc.property(fc.nat(), check), { numRuns: 1, endOnFailure: true });
 });

@@ -5,7 +5,6 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
-  readdirSync,
   realpathSync,
   renameSync,
   rmSync,
@@ -16,6 +15,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { findAddonDirectories, packInstallation } from '#supervisor/install/archives.ts';
+import { ensureNode24 } from '#tests/support/node-24.ts';
 
 const COMMITS = {
   '1.0.0': 'f6744b8a7908c18c8222beb7bc757e9e0b561d20',
@@ -49,7 +49,7 @@ export async function buildEarlierRelease(release: EarlierRelease): Promise<Buil
     const partial = mkdtempSync(`${cached}.partial-`);
     try {
       renameSync(await pack(release, partial), join(partial, 'package.tgz'));
-      await install(partial);
+      await install(partial, await ensureNode24());
       // Another test may have built it meanwhile.
       if (!existsSync(cached)) renameSync(partial, cached);
     } finally {
@@ -64,7 +64,7 @@ export async function buildEarlierRelease(release: EarlierRelease): Promise<Buil
 /** Packs this checkout and installs it in the empty `directory`. Returns the package's directory. */
 export async function installCheckout(directory: string): Promise<string> {
   renameSync(await packInstallation(directory, root), join(directory, 'package.tgz'));
-  await install(directory);
+  await install(directory, process.execPath);
   return realpathSync(join(directory, 'package'));
 }
 
@@ -96,34 +96,19 @@ async function pack(release: EarlierRelease, destination: string): Promise<strin
   const clone = mkdtempSync(join(tmpdir(), `mesozoo-${release}-`));
   try {
     await extractSources(release, clone);
-    await copyModules(join(clone, 'node_modules'));
     return await packInstallation(destination, clone);
   } finally {
     rmSync(clone, { recursive: true, force: true });
   }
 }
 
-/**
- * The release's launcher compares these modules with its lock file, and runs `npm ci` only if they
- * differ. Without vitest, it ignores the development dependencies.
- */
-async function copyModules(target: string): Promise<void> {
-  const cwd = join(root, 'node_modules');
-  const names = readdirSync(cwd).filter((name) => !/^(\.cache|\.mesozoo-stamp|vitest)$/.test(name));
-  mkdirSync(target);
-  // Hard links fail between file systems.
-  await run('cp', ['-al', '--', ...names, target], { cwd }).catch(() =>
-    run('cp', ['-a', '--remove-destination', '--', ...names, target], { cwd }),
-  );
-}
-
-/** Like `npm install -g`, with this clone's Node and native library. */
-async function install(directory: string): Promise<void> {
+/** Like `npm install -g`, with this clone's native library. */
+async function install(directory: string, node: string): Promise<void> {
   await run('tar', ['-xzf', 'package.tgz'], { cwd: directory });
   const modules = join(directory, 'package/node_modules');
   for (const [name, source] of Object.entries(findAddonDirectories() ?? {}))
     cpSync(source, join(modules, name), { recursive: true });
   mkdirSync(join(modules, 'node/bin'), { recursive: true });
-  symlinkSync(process.execPath, join(modules, 'node/bin/node'));
+  symlinkSync(node, join(modules, 'node/bin/node'));
   await run('chmod', ['-R', 'a+rX', directory]);
 }

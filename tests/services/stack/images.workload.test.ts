@@ -15,7 +15,7 @@ afterAll(await openDocker());
 
 test('the example stack loses no order and no job in containers', async () => {
   // Any Debian 12 will do as the base, and this one exists also without a registry.
-  const base = process.env.MESOZOO_NODE_IMAGE ?? 'node:24-bookworm-slim';
+  const base = process.env.MESOZOO_NODE_IMAGE ?? 'node:26-bookworm-slim';
   const context = mkdtempSync(join(tmpdir(), 'mesozoo-image-'));
   onTestFinished(() => rmSync(context, { recursive: true }));
   cpSync(EXAMPLE, context, { recursive: true });

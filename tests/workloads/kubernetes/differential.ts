@@ -1,7 +1,7 @@
 /** Sends the same random calls to a real etcd and to two adapters, and compares every reply. */
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished } from 'vitest';
 import { ALL_KEYS, connectEtcd, type EtcdClient, type WatchEvent } from './etcd-client.ts';
 import type { Fixture } from './fixture.ts';
@@ -107,7 +107,7 @@ export async function compareWithEtcd(fixture: Fixture, seed: number, stepCount:
   const readRevision = async () =>
     Number((await etcd.client.call('KV.Range', { key: toBytes('-') })).header.revision);
 
-  const steps = fc.sample(fc.tuple(fc.nat(1), step), { seed, numRuns: stepCount, unbiased: true });
+  const steps = await fc.sample(fc.noBias(fc.tuple(fc.nat(1), step)), { seed, numRuns: stepCount });
   for (const [index, [adapter, each]] of steps.entries()) {
     const check = (run: (side: Side) => Promise<unknown>) =>
       compare(adapters[adapter]!, `step ${index}: ${JSON.stringify(each)}`, run);

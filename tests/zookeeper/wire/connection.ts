@@ -71,7 +71,7 @@ export class WireConnection {
 
   private constructor(socket: Socket) {
     this.#socket = socket;
-    socket.on('data', (bytes) => this.#receive(bytes));
+    socket.on('data', (bytes: Buffer) => this.#receive(bytes));
     // A reset needs no handling of its own, because 'close' follows.
     socket.on('error', () => undefined);
     socket.on('close', () => this.#deliver({ kind: 'closed' }));

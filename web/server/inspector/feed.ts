@@ -70,7 +70,7 @@ export class Feed {
 
   private dequeueBatch(): string[] {
     const texts: string[] = [];
-    for (let bytes = 0; bytes < MESSAGE_BYTES && this.next < this.queue.length; ) {
+    for (let bytes = 0; bytes < MESSAGE_BYTES && this.next < this.queue.length;) {
       const text = this.dequeue();
       bytes += text.length;
       texts.push(text);

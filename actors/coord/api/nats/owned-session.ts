@@ -193,7 +193,7 @@ export class OwnedSession {
   }
 
   private releaseOutOfOrder(): void {
-    for (let found = true; found; ) {
+    for (let found = true; found;) {
       const index = this.outOfOrder.findIndex(({ task }, position) =>
         task.write?.number === undefined ? position === 0 : task.write.number <= this.nextNumber,
       );

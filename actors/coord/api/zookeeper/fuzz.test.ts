@@ -3,7 +3,7 @@
  * clients.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { scaleRuns } from '#tests/long-form.ts';
 import {
@@ -145,8 +145,8 @@ const anything = fc.oneof(
 );
 
 describe('arbitrary client input', () => {
-  it('closes at most its own connection', () => {
-    fc.assert(
+  it('closes at most its own connection', async () => {
+    await fc.assert(
       fc.property(fc.array(anything, { maxLength: 20 }), fc.boolean(), (sent, isGreeted) => {
         const world = new GatewayWorld({}, { saslUsers: users });
         const bad = world.connect();
@@ -171,7 +171,7 @@ describe('arbitrary client input', () => {
     );
   });
 
-  it('may arrive in any chunks', () => {
+  it('may arrive in any chunks', async () => {
     const whole = Buffer.concat(real.slice(0, -1));
     const answersTo = (pieces: readonly Buffer[]) => {
       const world = new GatewayWorld();
@@ -183,7 +183,7 @@ describe('arbitrary client input', () => {
       return peer.frames().map(header);
     };
     const expected = answersTo(real.slice(0, -1)).map(({ xid }) => xid);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 60 }), { minLength: 1 }), (sizes) => {
         const pieces: Buffer[] = [];
         for (let at = 0, turn = 0; at < whole.length; turn++) {

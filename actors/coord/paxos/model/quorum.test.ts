@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { DiskId, MemberId } from '#protocol/core/ids.ts';
 import type { Configuration } from '#protocol/znodes/operations.ts';
@@ -41,8 +41,8 @@ describe('isMajority', () => {
     expect(isMajority({ members: [] }, of([1, 'a']))).toBe(false);
   });
 
-  test('two majorities always share a member', () => {
-    fc.assert(
+  test('two majorities always share a member', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 9 }), fc.nat(), fc.nat(), (size, one, other) => {
         const all = Array.from({ length: size }, (_, id): [number, string] => [id + 1, `d${id}`]);
         const pick = (bits: number) => all.filter((_, at) => (bits >> at) & 1);
@@ -54,13 +54,13 @@ describe('isMajority', () => {
     );
   });
 
-  test('agrees with naive counting', () => {
+  test('agrees with naive counting', async () => {
     const disk = fc.constantFrom('x', 'y');
     const pairs = fc.uniqueArray(fc.tuple(fc.integer({ min: 1, max: 7 }), disk), {
       selector: ([id]) => id,
       maxLength: 7,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(pairs, pairs, (members, votes) => {
         const good = members.filter(([id, on]) =>
           votes.some(([who, where]) => who === id && where === on),
@@ -75,14 +75,14 @@ describe('isMajority', () => {
   });
 });
 
-test('reachedByMajority agrees with naive counting', () => {
+test('reachedByMajority agrees with naive counting', async () => {
   const reached = fc.uniqueArray(
     fc.tuple(fc.integer({ min: 1, max: 7 }), fc.integer({ min: 0, max: 9 })),
     {
       selector: ([id]) => id,
     },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 7 }), reached, (size, pairs) => {
       const members = Array.from({ length: size }, (_, id): [number, string] => [id + 1, 'd']);
       const numbers = new Map(pairs.map(([id, number]) => [id as MemberId, number]));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MemberId, SessionId, SessionIncarnation } from '#protocol/core/ids.ts';
@@ -100,8 +100,8 @@ function toErrorCode(run: () => unknown): string {
 }
 
 describe('operations', () => {
-  test('survive a round trip', () => {
-    fc.assert(
+  test('survive a round trip', async () => {
+    await fc.assert(
       fc.property(operation, (given) => {
         expect(decodeOperation(encodeOperation(given))).toEqual(given);
       }),
@@ -109,16 +109,16 @@ describe('operations', () => {
     );
   });
 
-  test('are unchanged when later operations are encoded, for the same or another client', () => {
+  test('are unchanged when later operations are encoded, for the same or another client', async () => {
     const clients = ['ada', 'bo', 'cy'].map((id) => [{ scheme: 'digest', id }]);
-    const all = fc.sample(operation, { numRuns: 3000, seed: 1 }).map((one, at) => {
+    const all = (await fc.sample(operation, { numRuns: 3000, seed: 1 })).map((one, at) => {
       return { ...one, identities: clients[(at >> 1) % clients.length]! };
     });
     expect(all.map(encodeOperation).map(decodeOperation)).toEqual(all);
   });
 
-  test('reject garbage with BAD_REQUEST and no other error', () => {
-    fc.assert(
+  test('reject garbage with BAD_REQUEST and no other error', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(['BAD_REQUEST', 'none']).toContain(toErrorCode(() => decodeOperation(bytes)));
       }),
@@ -126,8 +126,8 @@ describe('operations', () => {
     );
   });
 
-  test('with a byte changed are rejected with BAD_REQUEST, or decoded as another operation', () => {
-    fc.assert(
+  test('with a byte changed are rejected with BAD_REQUEST, or decoded as another operation', async () => {
+    await fc.assert(
       fc.property(operation, fc.nat(), fc.integer({ min: 1, max: 255 }), (given, at, change) => {
         const bytes = encodeOperation(given);
         bytes[at % bytes.length]! ^= change;
@@ -174,8 +174,8 @@ describe('operations', () => {
 });
 
 describe('entries', () => {
-  test('survive a round trip, with whole milliseconds', () => {
-    fc.assert(
+  test('survive a round trip, with whole milliseconds', async () => {
+    await fc.assert(
       fc.property(
         fc.double({ min: 0, max: 2 ** 47, noNaN: true }),
         fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 20 }),
@@ -190,8 +190,8 @@ describe('entries', () => {
     );
   });
 
-  test('reject garbage with BAD_REQUEST and no other error', () => {
-    fc.assert(
+  test('reject garbage with BAD_REQUEST and no other error', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         bytes[0] = encodeEntry(0, [])[0]!; // The format version.
         expect(['BAD_REQUEST', 'none']).toContain(toErrorCode(() => decodeEntry(bytes)));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { decodeEntry } from '../testing/codecs.ts';
 import { encodeFramedEntry } from './entry-codec.ts';
@@ -15,8 +15,8 @@ function operationsOf(frames: OperationFrames): number[][] {
   return decodeEntry(encodeFramedEntry(0, [frames])).operations.map((bytes) => [...bytes]);
 }
 
-it('operations enter an entry unchanged, whether in one piece or two', () => {
-  fc.assert(
+it('operations enter an entry unchanged, whether in one piece or two', async () => {
+  await fc.assert(
     fc.property(operations, fc.nat(25), fc.nat(3000), (given, countMax, bytesMax) => {
       const frames = encodeFrames(given);
       expect(countFrames(frames.bytes)).toBe(given.length);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { SessionId } from '#protocol/core/ids.ts';
@@ -170,7 +170,7 @@ test('the watches of a session end at once, and are freed in the background', ()
   expect(table.total).toBe(0);
 });
 
-test('the watch table behaves like a plain list of watches', () => {
+test('the watch table behaves like a plain list of watches', async () => {
   const kinds = ['data', 'exist', 'child', 'persistent', 'recursive'] as const;
   const session = fc.constantFrom(ann, bob);
   const path = fc.constantFrom('/', '/a', '/a/b', '/ab');
@@ -181,7 +181,7 @@ test('the watch table behaves like a plain list of watches', () => {
     { weight: 1, arbitrary: fc.tuple(fc.constant('end' as const), session, path) },
   );
   const steps = fc.array(fc.tuple(step, fc.nat(59)), { maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       const table = createWatchTable();
       let plain: { session: SessionId; kind: WatchKind; path: string }[] = [];

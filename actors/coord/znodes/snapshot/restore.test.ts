@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { scaleRuns } from '#tests/long-form.ts';
 import type { ZnodeState } from '../model/contract.ts';
@@ -19,7 +19,7 @@ test('a path that exceeds the limit only through its sequence suffix is restored
   expect(restored(driver.state).exists(`${path}0000000000`)).toBeDefined();
 });
 
-test('every path that create accepts is restored', () => {
+test('every path that create accepts is restored', async () => {
   const path = fc
     .tuple(
       fc.constantFrom('a', 'é', '語', '1'),
@@ -27,7 +27,7 @@ test('every path that create accepts is restored', () => {
       fc.constantFrom('', '.', '..', '/', '-', '1234567890'),
     )
     .map(([one, bytes, end]) => `/${one.repeat(bytes / Buffer.byteLength(one))}${end}`);
-  fc.assert(
+  await fc.assert(
     fc.property(path, fc.boolean(), (one, sequential) => {
       const driver = new Driver();
       driver.open().write(create(one, { sequential }));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { InvariantError, MesozooError } from '#protocol/core/errors.ts';
 import type { DiskId, MemberId, Slot } from '#protocol/core/ids.ts';
@@ -108,7 +108,7 @@ describe('a snapshot', () => {
     expect(visible(now)).toEqual(visible(driver.state));
   });
 
-  test('shows that state despite arbitrary writes between its chunks', () => {
+  test('shows that state despite arbitrary writes between its chunks', async () => {
     const paths = ['/a', '/a/b', '/a/b/c', '/a/b/d', '/a/c', '/e', '/e/f', '/e/g', '/e/g/h', '/i'];
     for (let index = 0; index < 10; index++) paths.push(`/e/n${index}`);
     const path = fc.constantFrom(...paths);
@@ -143,7 +143,7 @@ describe('a snapshot', () => {
       writerSession.close();
       return { driver, session };
     };
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (then) => {
         const [{ driver, session }, twin] = [grown(), grown()];
         const before = visible(driver.state);
@@ -276,9 +276,9 @@ describe('a damaged snapshot is LOG_DAMAGED:', () => {
     expect(restoring([all!])).toBe('restored');
   });
 
-  test('truncated anywhere', () => {
+  test('truncated anywhere', async () => {
     const all = Buffer.concat(whole);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(all.length - 1), (length) => {
         expect(restoring([all.subarray(0, length)])).toBe('LOG_DAMAGED');
       }),
@@ -286,8 +286,8 @@ describe('a damaged snapshot is LOG_DAMAGED:', () => {
     );
   });
 
-  test('of garbage', () => {
-    fc.assert(
+  test('of garbage', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 5 }), (chunks) => {
         expect(restoring(chunks)).toBe('LOG_DAMAGED');
       }),

@@ -34,7 +34,7 @@ export function findNamesToUpdate(store: NodeStore, parent: number): ChildNames 
 
 /** Copies the children's names in no particular order. The tree must not change meanwhile. */
 export function* copyNames(store: NodeStore, parent: number, sink: ByteSink): Steps {
-  for (let next = store.getColumn(parent, narrow.firstChild); next !== NO_NODE; ) {
+  for (let next = store.getColumn(parent, narrow.firstChild); next !== NO_NODE;) {
     next = store.copyNames(next, STEP_ITEMS, sink);
     yield STEP_ITEMS * costsUs.visit;
   }

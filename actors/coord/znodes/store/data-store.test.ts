@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { scaleRuns } from '#tests/long-form.ts';
 import { NO_DATA, NULL_DATA } from '../model/data.ts';
@@ -6,10 +6,10 @@ import { hasher } from '../model/hash.ts';
 import { DataStore } from './data-store.ts';
 
 describe('the data store', () => {
-  test('returns what was stored, across any puts and releases', () => {
+  test('returns what was stored, across any puts and releases', async () => {
     const length = fc.constantFrom(0, 1, 15, 16, 17, 128, 1023, 1024, 1025, 70_000);
     const step = fc.record({ length, fill: fc.nat(255), gone: fc.nat() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const store = new DataStore();
         const kept: { reference: number; data: Uint8Array }[] = [];
@@ -29,7 +29,7 @@ describe('the data store', () => {
     );
   });
 
-  test('replaces data of any length without affecting neighboring blocks', () => {
+  test('replaces data of any length without affecting neighboring blocks', async () => {
     const lengths = [0, 1, 15, 16, 17, 32, 1009, 1024, 1025, 1040];
     const data = fc.oneof(
       fc.constant(NULL_DATA),
@@ -37,7 +37,7 @@ describe('the data store', () => {
         .tuple(fc.constantFrom(...lengths), fc.nat(255))
         .map(([length, fill]) => new Uint8Array(length).fill(fill)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(2), data), { minLength: 40 }), (steps) => {
         const store = new DataStore();
         const kept = [0, 1, 2].map(() => ({ reference: store.put(NO_DATA), data: NO_DATA }));
@@ -76,9 +76,9 @@ describe('the data store', () => {
     expect(store.get(store.put(new Uint8Array(0)), 0)).toBe(NO_DATA);
   });
 
-  test('hashes data as plain bytes, wherever they are stored', () => {
+  test('hashes data as plain bytes, wherever they are stored', async () => {
     const store = new DataStore();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 1100 }), (data) => {
         store.hash(store.put(data), data.length);
         const { high, low } = hasher;

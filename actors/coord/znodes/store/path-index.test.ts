@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { scaleRuns } from '#tests/long-form.ts';
 import { ByteView } from '../../codec/byte-view.ts';
@@ -29,9 +29,9 @@ function indexed() {
 }
 
 describe('the path index', () => {
-  test('behaves like a map, across any adds and deletes', () => {
+  test('behaves like a map, across any adds and deletes', async () => {
     const path = fc.integer({ min: 0, max: 60 }).map((name) => `/parent/${name}`);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(path, { maxLength: 300 }), (paths) => {
         const { index, there, add, remove } = indexed();
         for (const [step, one] of paths.entries()) {

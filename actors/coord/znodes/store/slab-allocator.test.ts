@@ -1,13 +1,13 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Zxid } from '#protocol/core/ids.ts';
 import { runAtOnce } from '../model/steps.ts';
 import { SlabAllocator } from './slab-allocator.ts';
 import { Tree } from './tree.ts';
 
-test('blocks never overlap, and only slabs in use have memory', () => {
+test('blocks never overlap, and only slabs in use have memory', async () => {
   const step = fc.record({ units: fc.constantFrom(1, 3, 8), victim: fc.nat(30) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 60 }), (steps) => {
       const slabs = new SlabAllocator(3, () => new Int32Array(8), new Int32Array(0));
       const live: [reference: number, units: number][] = [];

@@ -24,13 +24,7 @@ export type { NodeBytes, NodeRecord, Znode } from './znode.ts';
 
 /** The fields that `overwrite` can set. */
 export type MutableField =
-  | 'acl'
-  | 'mzxid'
-  | 'pzxid'
-  | 'mtimeMs'
-  | 'version'
-  | 'aversion'
-  | 'creates';
+  'acl' | 'mzxid' | 'pzxid' | 'mtimeMs' | 'version' | 'aversion' | 'creates';
 
 /** Notified before each change to a node. */
 export interface TreeObserver {

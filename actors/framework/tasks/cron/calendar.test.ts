@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Calendar, createCheckedCalendar } from './calendar.ts';
 
@@ -45,10 +45,10 @@ test('a stored schedule keeps its times', () => {
   expect(new Calendar('0 0 12 * * ?', 'UTC').after(fromMs)).toBe(Date.parse('2027-01-06T12:00Z'));
 });
 
-test('a schedule is due at its local time in any zone, and no abbreviation names a place', () => {
+test('a schedule is due at its local time in any zone, and no abbreviation names a place', async () => {
   const zones = fc.constantFrom('UTC', 'CET', ...Intl.supportedValuesOf('timeZone'));
   const abbreviations = fc.stringMatching(/^[A-Z][DS]T$/).filter((name) => name !== 'HST');
-  fc.assert(
+  await fc.assert(
     fc.property(
       zones,
       abbreviations,

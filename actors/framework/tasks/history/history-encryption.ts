@@ -21,7 +21,7 @@ export function* encryptHistory(
   cipher: RecordCipher,
 ): Generator<TaskRecord[], undefined> {
   for (const { epoch, upTo } of store.summary().watermarks)
-    for (let after = 0, before = -1; after > before && after < upTo; ) {
+    for (let after = 0, before = -1; after > before && after < upTo;) {
       before = after;
       const page: TaskRecord[] = [];
       let bytes = 0;

@@ -85,7 +85,7 @@ export class ResourceRequests {
     const { clock, withdrawn } = this;
     for (const task of this.lostTasks.takeOutdated()) if (hasRequest(task)) this.enqueue(task);
     const untilMs = clock.monotonicMs() + FLUSH_MAX.ms;
-    for (let sent = 0; withdrawn.length > 0 || this.hasUnsent; ) {
+    for (let sent = 0; withdrawn.length > 0 || this.hasUnsent;) {
       const requests = this.takeUnsent();
       this.host.request(requests, withdrawn.splice(0));
       sent += requests.length;

@@ -1,5 +1,5 @@
 /** Checks that the memoized transitions match those of the statechart. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createActor } from 'xstate';
 import { taskMachine } from '#machines/scheduling/task.ts';
@@ -28,8 +28,8 @@ const events: TaskEventType[] = [
   'AGENT_UNREACHABLE',
 ];
 
-test('any event sequence gives the same state as a running statechart, also when restored at each step', () => {
-  fc.assert(
+test('any event sequence gives the same state as a running statechart, also when restored at each step', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 3 }),
       fc.array(fc.constantFrom(...events), { maxLength: 30 }),

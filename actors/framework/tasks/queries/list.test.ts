@@ -161,7 +161,7 @@ test.each(['id', 'oldest', 'newest'] as const)(
     const all = [...[...taskStore.all()].map(toColumns), ...archived].sort(comparisons[order]);
     for (const name of [undefined, 'old', 't*7']) {
       const listed: ListPosition[] = [];
-      for (let more = true; more; ) {
+      for (let more = true; more;) {
         const found = finish(
           selectPage(taskStore, { order, name, limit: 900, after: listed.at(-1) }),
         );

@@ -50,10 +50,7 @@ export class HistoryIndex {
 
   /** Returns the archived tasks that are not in the task store. Throws NO_HISTORY. */
   *read(): Steps<HistorySnapshot> {
-    for (
-      let reads = 0;
-      this.current === undefined || (reads < PAGES_PER_SEARCH && this.isStale);
-    ) {
+    for (let reads = 0; this.current === undefined || (reads < PAGES_PER_SEARCH && this.isStale);) {
       this.next ??= new IndexLoader(this.taskStore, this.clock);
       if (this.next.readPage()) {
         [this.current, this.next] = [this.next, undefined];

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { substituteValue } from '#protocol/tasks/arrays/array-values.ts';
 import { type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
@@ -136,11 +136,11 @@ const value = fc.oneof(
   }),
 );
 
-test('a real shell gets any value as one word under any quoting, or the command is refused', () => {
+test('a real shell gets any value as one word under any quoting, or the command is refused', async () => {
   const statements = fc.array(statement, { minLength: 1, maxLength: 2 });
   const numRuns = scaleRuns(800);
   let refused = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       statements,
       value,

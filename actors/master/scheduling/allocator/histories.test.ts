@@ -3,7 +3,7 @@
  * model: no placement violates a quota or a spread constraint, and no request that could be placed
  * stays pending.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { AgentId, FrameworkId, RequestId } from '#protocol/core/ids.ts';
 import type { Constraint } from '#protocol/resources/constraints.ts';
@@ -261,8 +261,8 @@ class World {
   }
 }
 
-test('in random histories, no request that could be placed stays pending', () => {
-  fc.assert(
+test('in random histories, no request that could be placed stays pending', async () => {
+  await fc.assert(
     fc.property(fc.boolean(), fc.array(step, { maxLength: 70, size: 'max' }), (takes, steps) => {
       const world = new World();
       for (const { kind, a, b } of steps) if (takes || kind !== 'take') world.step(kind, a, b);

@@ -104,7 +104,7 @@ export class InstanceScheduler {
     mustStop: () => boolean,
   ): boolean {
     // Each round takes one request of each group, and a placement may change the other groups.
-    for (let hasPlaced = this.hasRequests; hasPlaced; ) {
+    for (let hasPlaced = this.hasRequests; hasPlaced;) {
       hasPlaced = false;
       for (const entry of this.listHeads().filter(isSelected)) {
         const pool = entry.isRemoved ? undefined : this.findPool(entry);

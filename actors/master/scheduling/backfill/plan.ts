@@ -110,7 +110,7 @@ function listFitTimes(input: PlanInput, pool: ResourcePool): readonly number[] {
   const releases = Array.from(pool.allocations, (one) => ({ one, atMs: getEndMs(one) }));
   releases.sort((a, b) => compareTimes(b.atMs, a.atMs));
   const fitTimes: number[] = [];
-  for (let atMs = nowMs; ; ) {
+  for (let atMs = nowMs; ;) {
     const count = demand.isExclusive && releases.length > 0 ? 0 : countFitting(available, rank);
     while (fitTimes.length < Math.min(count, ranksMax)) fitTimes.push(atMs);
     const release = releases.pop();

@@ -1,5 +1,5 @@
 /** Fair share between the users of a role, through the allocator in virtual time. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { FrameworkId, RequestId } from '#protocol/core/ids.ts';
 import { toQuantities } from '#protocol/resources/quantities.ts';
@@ -91,13 +91,13 @@ describe.each(policyNames)('%s', (policy) => {
     expect(world.placed().toSorted()).toEqual(['ada1', 'ada2', 'bob1', 'bob2']);
   });
 
-  test('queue positions and the forecast give the order in which the requests start', () => {
+  test('queue positions and the forecast give the order in which the requests start', async () => {
     const request = fc.record({
       user: fc.constantFrom('ada', 'bob', 'eve'),
       priority: fc.constantFrom(0, 0, 0, 1, -1),
       cpus: fc.constantFrom(1, 2, 4),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(request, { maxLength: 20, size: 'max' }), (requests) => {
         const world = new World(policy, 128);
         world.submit('ada', 3);

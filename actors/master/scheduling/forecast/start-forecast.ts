@@ -230,7 +230,7 @@ class Simulation {
   ): ExpectedStart {
     const pools = this.listPools(requestClass);
     const ranksMax = Math.min(requestClass.gang.perAgent, requestClass.gang.ranks);
-    for (let startMs = fromMs; startMs !== UNKNOWN_TIME && this.work <= WORK_MAX; ) {
+    for (let startMs = fromMs; startMs !== UNKNOWN_TIME && this.work <= WORK_MAX;) {
       let nextMs = UNKNOWN_TIME;
       const ranks = requestClass.placeOn(pools, (pool) => {
         const availability = this.getAvailability(pool);

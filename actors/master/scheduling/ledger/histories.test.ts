@@ -3,7 +3,7 @@
  * step of a random history. Agents come, go and return with fewer resources; allocations are made,
  * split, merged and released; some resources are reserved.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { AgentId, FrameworkId } from '#protocol/core/ids.ts';
 import { fromAmounts, toAmounts } from '#protocol/resources/quantities.ts';
@@ -263,8 +263,8 @@ function sumAttempts(entries: readonly Entry[]): number {
   return entries.reduce((sum, { attempts }) => sum + attempts, 0);
 }
 
-test('in random histories, the ledger agrees with a plain list of allocations', () => {
-  fc.assert(
+test('in random histories, the ledger agrees with a plain list of allocations', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
       const histories = new Histories();
       for (const each of steps) {

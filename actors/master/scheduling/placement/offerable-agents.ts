@@ -58,7 +58,7 @@ export class OfferableAgents {
       this.forget(pool);
     }
     // Path compression: later cursors skip the empty nodes.
-    for (let passed = start; passed !== found; ) {
+    for (let passed = start; passed !== found;) {
       const { next } = passed;
       passed.next = found;
       passed = next!;

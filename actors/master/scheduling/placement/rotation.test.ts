@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Rotation } from './rotation.ts';
 
@@ -7,8 +7,8 @@ const steps = fc.array(
   { maxLength: 100, size: 'max' },
 );
 
-test('it has the members of a Set, in the same order', () => {
-  fc.assert(
+test('it has the members of a Set, in the same order', async () => {
+  await fc.assert(
     fc.property(steps, (all) => {
       const rotation = new Rotation<number>();
       const set = new Set<number>();

@@ -4,7 +4,7 @@
  * are indivisible, so each property holds up to the size of one task, and the tests state the exact
  * bound.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { scaleRuns } from '#tests/long-form.ts';
 import { createAgent, createRequest, SmallMaster } from '../allocator/testing/small-master.ts';
@@ -71,8 +71,8 @@ describe('dominant resource fairness', () => {
    * Sharing incentive: no user would prefer a private nth of the pool. Precisely: a user's dominant
    * share exceeds 1/n minus the mean dominant share of one task of each user.
    */
-  test('every user gets as much as from a private nth of the pool', () => {
-    fc.assert(
+  test('every user gets as much as from a private nth of the pool', async () => {
+    await fc.assert(
       fc.property(cluster, ({ pool, demands }) => {
         const counts = sharedOut(pool, demands);
         const mean = demands.reduce((sum, one) => sum + getShare(one, pool), 0) / demands.length;
@@ -89,8 +89,8 @@ describe('dominant resource fairness', () => {
    * Envy-freeness. Precisely: another user's allocation, less one of its tasks, would not fit one
    * more task of this user.
    */
-  test("no user would prefer another's allocation", () => {
-    fc.assert(
+  test("no user would prefer another's allocation", async () => {
+    await fc.assert(
       fc.property(cluster, ({ pool, demands }) => {
         const counts = sharedOut(pool, demands);
         for (const [user, count] of counts.entries())
@@ -108,8 +108,8 @@ describe('dominant resource fairness', () => {
    * does not fit a task of the user with the smallest share. It may fit others' tasks, but is under
    * that user's backfill reservation.
    */
-  test('nothing is left that the next one could use', () => {
-    fc.assert(
+  test('nothing is left that the next one could use', async () => {
+    await fc.assert(
       fc.property(cluster, ({ pool, demands }) => {
         const counts = sharedOut(pool, demands);
         const left = counts.reduce<Amounts>(
@@ -136,8 +136,8 @@ describe('dominant resource fairness', () => {
    * task requested, the gain in real tasks is less than the ratio of the largest task to the user's
    * own.
    */
-  test('misreporting demands gains nothing', () => {
-    fc.assert(
+  test('misreporting demands gains nothing', async () => {
+    await fc.assert(
       fc.property(cluster, demand, ({ pool, demands }, lie) => {
         const [honest, ...others] = demands;
         const [count] = sharedOut(pool, demands);

@@ -2,7 +2,7 @@
  * Under the policy `capacity`, a role below its guarantee regains it whenever that is possible.
  * Checked against an exhaustive search over the victims on each agent.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { RequestId } from '#protocol/core/ids.ts';
 import { fromAmounts, subtract, toQuantities } from '#protocol/resources/quantities.ts';
@@ -98,12 +98,12 @@ function listSubsets<Item>(items: readonly Item[]): readonly (readonly Item[])[]
   return [...without, ...without.map((some) => [first, ...some])];
 }
 
-test('a request within its guarantee waits only if no preemption can satisfy it', () => {
+test('a request within its guarantee waits only if no preemption can satisfy it', async () => {
   const step = fc.record({
     role: fc.constantFrom('a', 'b', 'c', 'a', 'b', undefined),
     cpus: fc.integer({ min: 1, max: 3 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 2, max: 4 }),
       fc.array(step, { minLength: 5, maxLength: 40, size: 'max' }),
@@ -120,7 +120,7 @@ test('a request within its guarantee waits only if no preemption can satisfy it'
   );
 });
 
-test('preemption comes to rest although every victim is queued again', () => {
+test('preemption comes to rest although every victim is queued again', async () => {
   const guarantee = fc.constantFrom<Quota | undefined>(
     undefined,
     { fraction: 0.25 },
@@ -133,7 +133,7 @@ test('preemption comes to rest although every victim is queued again', () => {
     cpus: fc.integer({ min: 1, max: 4 }),
     mem: fc.constantFrom(32, 1024, 3072),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 3 }),
       fc.record({ a: guarantee, b: guarantee, c: guarantee, 'c/x': guarantee }),

@@ -27,7 +27,7 @@ beforeAll(async () => {
   const close = await openDocker();
   try {
     // Any Debian 12 will do as the base, and this one exists also without a registry.
-    const base = `--build-arg=BASE=${process.env.MESOZOO_NODE_IMAGE ?? 'node:24-bookworm-slim'}`;
+    const base = `--build-arg=BASE=${process.env.MESOZOO_NODE_IMAGE ?? 'node:26-bookworm-slim'}`;
     await docker('build', '--quiet', '--network=host', base, '--tag', IMAGE, EXAMPLE);
     await docker('save', '--output', archive, IMAGE);
   } finally {

@@ -59,7 +59,7 @@ async function measureHistoryInTree(cluster: AgingCluster) {
   for (const path of children.map((name) => `${treePaths.history}/${name}`))
     bytes += path.length + (await cluster.call('znode.exists', { path })).stat!.dataLength;
   const entries: AuditEntry[] = [];
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const page = await cluster.call('user.audit', { before: entries.at(-1)?.id });
     entries.push(...page.entries);
     more = page.more;

@@ -1,11 +1,11 @@
 /** Interrupts an upgrade after its first host, and uses the cluster under a leader of each release. */
 import { cpSync, existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import { releaseVersion } from '#runtime/process/version.ts';
 import { buildEarlierRelease, PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
 import { packCheckout } from '#tests/operations/upgrade/release.ts';
-import { ensurePythonModule } from '#tests/support/python.ts';
+import { ensurePythonModule, findPython } from '#tests/support/python.ts';
 import { type DrillCluster, GPU_HOST, SERVERS } from '../drill/cluster.ts';
 import { type Timeline, waitFor } from '../drill/timeline.ts';
 import { DATA } from '../host.ts';
@@ -18,11 +18,11 @@ type Release = keyof typeof RELEASES;
 const BOTH = ['previous', 'next'] as const;
 const FOLLOW_TIMEOUT_MS = 3_600_000;
 const NEXT_PACKAGE = '/mnt/next/lib/node_modules/mesozoo';
-/** The hosts' own commands are those of the previous release. */
+/** The hosts' own commands are those of the previous release, and their Python is Debian's. */
 const CLIENTS = {
   previous: 'export PYTHONPATH=/mnt/previous-python:/mnt/python-packages',
   next: `export PYTHONPATH=${NEXT_PACKAGE}/integrations/python:/mnt/python-packages
-    PATH=${NEXT_PACKAGE}/cli:${NEXT_PACKAGE}/cli/slurm/bin:$PATH`,
+    PATH=${NEXT_PACKAGE}/cli:${NEXT_PACKAGE}/cli/slurm/bin:${dirname(findPython()!)}:$PATH`,
 };
 
 export class MixedReleases {
@@ -136,7 +136,7 @@ export class MixedReleases {
     const published = this.runOk('head', 'next', name, PUBLISHER);
     const runs = this.path(`${name}/runs`);
     await waitFor('a request has run', () => (existsSync(runs) ? [] : ['none has']));
-    for (let leader = await this.findLeader(); !leader.version!.startsWith(RELEASES[release]); ) {
+    for (let leader = await this.findLeader(); !leader.version!.startsWith(RELEASES[release]);) {
       const host = cluster.lab.hosts.find(({ address }) => address === leader.hostname)!;
       const { id, znode } = leader;
       this.timeline.note(`killing the leader, ${id} on ${host.name}`);

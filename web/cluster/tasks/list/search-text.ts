@@ -63,8 +63,7 @@ export function toOlderQuery(text: string, ageMs: number): string {
  * submitted after the user has chosen.
  */
 export type TaskSelection =
-  | ReadonlyMap<string, Pick<TaskRow, 'number' | 'arrayId'>>
-  | { readonly upTo: number };
+  ReadonlyMap<string, Pick<TaskRow, 'number' | 'arrayId'>> | { readonly upTo: number };
 
 /** Within the master's limits for one search, also with the longest ids. */
 const IDS_PER_QUERY = 300;

@@ -180,7 +180,7 @@ export async function* findMatches(
     const hasMatch = renderTerminalText(decoder.decode(bytes.subarray(0, whole)))
       .toLowerCase()
       .includes(needle);
-    for (let start = 0; start < whole && matches.length < MATCHES_MAX; ) {
+    for (let start = 0; start < whole && matches.length < MATCHES_MAX;) {
       const newline = bytes.indexOf(NEWLINE, start);
       const end = newline < 0 ? whole : newline;
       const text = hasMatch ? renderTerminalText(decoder.decode(bytes.subarray(start, end))) : '';

@@ -34,7 +34,7 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffe
 
 /** Yields the chunks in order, up to `end` or the end of the data. */
 export async function* readRange(read: Read, from: number, end: number): AsyncGenerator<Chunk> {
-  for (let next = from; next < end; ) {
+  for (let next = from; next < end;) {
     const chunk = await read(next, Math.min(CHUNK_BYTES, end - next));
     const bytes = chunk.bytes.subarray(0, Math.max(0, end - chunk.offset));
     if (bytes.length === 0) return;

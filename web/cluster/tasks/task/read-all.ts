@@ -22,7 +22,7 @@ export async function* readAll(
   const response = await fetch(url).catch(fail);
   const reader = response.ok ? response.body!.getReader() : fail();
   try {
-    for (let offset = from; ; ) {
+    for (let offset = from; ;) {
       const { value: bytes } = await reader.read().catch(fail);
       if (bytes === undefined) return;
       yield { offset, bytes, size: to };

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FrameDecoder } from './framing.ts';
 import { JuteReader, JuteWriter } from './jute.ts';
 
-test('frames stay readable after later input, however it was chunked, and each ends at its own length', () => {
-  fc.assert(
+test('frames stay readable after later input, however it was chunked, and each ends at its own length', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.string()), fc.integer({ min: 1, max: 80 }), (texts, pieceBytes) => {
       const writer = new JuteWriter();
       for (const text of texts) {

@@ -1,6 +1,6 @@
 /** The conformance suite: guarantees that every scheduling policy must give, whatever its order. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { AgentId, RequestId } from '#protocol/core/ids.ts';
 import {
@@ -219,8 +219,8 @@ export function conformsToPolicy(name: PolicyName, isStrict = false): void {
       expect(master.allocator.pendingCount).toBe(0);
     });
 
-    test('in random histories no resource is allocated twice, and no request that fits stays pending', () => {
-      fc.assert(
+    test('in random histories no resource is allocated twice, and no request that fits stays pending', async () => {
+      await fc.assert(
         fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
           const world = new NaiveWorld(started());
           for (const { kind, a, b } of steps) world.step(kind, a, b);
