@@ -41,6 +41,8 @@ class Tls:
         """Reads the files. Raises OSError."""
         try:
             context = ssl.create_default_context(cafile=self.ca, cadata=self.ca_data)
+            # Like the other clients, we accept a CA without `keyUsage`, as `openssl req` makes it.
+            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
             if self.cert:
                 context.load_cert_chain(self.cert, self.key)
         except ssl.SSLError as error:
