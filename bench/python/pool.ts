@@ -6,8 +6,9 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Lab } from '#tests/hosts/lab/lab.ts';
+import { sharePython } from '#tests/hosts/lab/python/interpreter.ts';
 import { quote } from '#tests/hosts/lab/shell.ts';
-import { ensureNotebookPackages, findPython } from '#tests/support/python.ts';
+import { ensureNotebookPackages } from '#tests/support/python.ts';
 import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
@@ -15,7 +16,7 @@ import { runProgram } from '../tasks/contenders/run-command.ts';
 import { ensurePython, starters } from './systems.ts';
 
 const PROGRAM = join(import.meta.dirname, 'pool_loads.py');
-const PACKAGES = ['dask==2026.11.0', 'distributed==2026.11.0', 'numpy==2.4.6'];
+const PACKAGES = ['dask==2027.1.0', 'distributed==2027.1.0', 'numpy==2.6.0'];
 const PEERS = ['Dask', 'Dask, batched', 'process pool'];
 const LAB_TIMEOUT_MS = 1_800_000;
 
@@ -92,7 +93,7 @@ async function measureOnThreeHosts(): Promise<void> {
     const { wheels } = await ensureNotebookPackages();
     cpSync(wheels, join(lab.outside, 'wheels'), { recursive: true });
     cpSync(PROGRAM, join(lab.outside, 'loads.py'));
-    const install = `${findPython()} -m venv /mnt/venv && /mnt/venv/bin/pip install -q --no-index -f /mnt/wheels numpy psutil "$(dirname "$(readlink -f "$(command -v mesozoo)")")/../integrations/python"`;
+    const install = `${sharePython(lab)}/python3 -m venv /mnt/venv && /mnt/venv/bin/pip install -q --no-index -f /mnt/wheels numpy psutil "$(dirname "$(readlink -f "$(command -v mesozoo)")")/../integrations/python"`;
     await head.runOk(install, 'ada', LAB_TIMEOUT_MS);
     const constraints = [{ attribute: 'hostname', not: 'head' }];
     const options = JSON.stringify({ here: false, python: '/mnt/venv/bin/python', constraints });

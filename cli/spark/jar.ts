@@ -22,8 +22,8 @@ import { fetchArtifact } from './maven.ts';
 const pluginDirectory = join(import.meta.dirname, '../../integrations/spark');
 const QUICK_START_OPTIONS = ['-J-XX:TieredStopAtLevel=1', '-J-XX:+UseSerialGC'];
 const natsClient = {
-  path: 'io/nats/jnats/2.26.4/jnats-2.26.4.jar',
-  sha256: 'fe9ee228123d4d5fb3066eccbdb3c7464a9a9738e14a92905f1c97898d33a3d3',
+  path: 'io/nats/jnats/2.27.0/jnats-2.27.0.jar',
+  sha256: 'd48c1414000d3574362d2c95bcf4d3ae5d96dd6f15c11caca9664ac35c92e4ac',
 };
 
 /**

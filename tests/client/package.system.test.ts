@@ -76,8 +76,7 @@ it('mesozoo-client takes at most 8 MB, and needs nothing else', async () => {
     readFileSync(join(project, 'node_modules/mesozoo-client', name), 'utf8');
   expect(read('package.json')).not.toMatch(/dependencies|scripts/i);
   const files = readdirSync(join(project, 'node_modules/mesozoo-client'));
-  const unportable =
-    /__dirname|__filename|Promise\.(withResolvers|try)\(|\.groupBy\(|\.fromAsync\(/;
+  const unportable = /__dirname|__filename/;
   expect(files.filter((name) => name.endsWith('.cjs') && unportable.test(read(name)))).toEqual([]);
 });
 

@@ -25,7 +25,7 @@ import {
 import { ensureHadoopJars, OLDER_HADOOP } from '../workloads/hadoop/jars.ts';
 import { ensureAdapter, ensureSwarmClient } from '../workloads/kubernetes/install.ts';
 import { ensureExamplesPython } from '../workloads/spark/differential/examples.ts';
-import { ensureSpark } from '../workloads/spark/distribution.ts';
+import { ensureSpark, SPARK_3_JDK } from '../workloads/spark/distribution.ts';
 import { findPostgresDirectory, UNPACKED_ROOT } from './debian.ts';
 import {
   ensureCredentialHelper,
@@ -58,6 +58,7 @@ const library = (name: string) => `/usr/lib/*/${name}.so.*`;
 const pythonModule = (name: string) => `/usr/lib/python3/dist-packages/${name}`;
 const jdk = { 'default-jdk-headless': 'javac' };
 const compiler = { gcc: 'gcc', 'libc6-dev': '/usr/include/unistd.h' };
+const debianVirtualenv = { 'python3-venv': '/usr/lib/python3*/ensurepip' };
 const explainMissingPython = () => (findPython() ? undefined : 'install Python 3.15 or later');
 const explainMissingGo = () => (findGo() ? undefined : 'install Go 1.27 or later');
 
@@ -381,7 +382,7 @@ const table = {
       'tests/guest/stack.',
       'tests/soak/',
     ],
-    packages: { 'python3-venv': '/usr/lib/python3*/ensurepip' },
+    packages: debianVirtualenv,
     download: ['Celery, Flask and gunicorn from PyPI', ensureStackPackages],
   },
   'example stack': {
@@ -408,13 +409,13 @@ const table = {
   },
   Spark: {
     suites: ['tests/workloads/spark/', 'tests/workloads/tools/hdfs.'],
-    packages: jdk,
+    packages: { 'openjdk-17-jdk-headless': `${SPARK_3_JDK}/bin/javac`, ...debianVirtualenv },
     explainMissing: explainMissingPython,
     download: ['Spark from PyPI', ensureSpark],
   },
   "Spark's examples": {
     suites: ['tests/workloads/spark/differential/examples.'],
-    explainMissing: explainMissingPython,
+    packages: debianVirtualenv,
     download: ['NumPy, pandas and PyArrow from PyPI', ensureExamplesPython],
   },
   "Slurm's clients": {

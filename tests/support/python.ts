@@ -74,7 +74,7 @@ export function findPython310(): string | undefined {
   );
 }
 
-/** Returns the real path of Python 3.15 or later with the venv module, which a lab's hosts share. */
+/** Returns the real path of Python 3.15 or later with the venv module. */
 export function findPython(): string | undefined {
   const check = `import ensurepip, os, sys
 if sys.version_info >= (3, 15): print(os.path.realpath(sys.executable), end="")`;

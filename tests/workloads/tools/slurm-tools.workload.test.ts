@@ -8,10 +8,12 @@ import { createExampleHosts } from './example-hosts.ts';
 const { hosts, run, runSection } = createExampleHosts('slurm', 'dask.md');
 const pollOptions = { timeout: 90_000, interval: 1000 };
 
+/** Ray has no build for Python 3.15. */
+const pythons: Record<string, string> = { ray: 'python3.14' };
 const install = (name: string) =>
   name === 'dask'
     ? ensurePythonTools()
-    : ensureVirtualenv(name, join(import.meta.dirname, `${name}.txt`));
+    : ensureVirtualenv(name, join(import.meta.dirname, `${name}.txt`), pythons[name]);
 
 beforeEach(async () => {
   // Ray asks cloud metadata addresses, so no tool starts on a host with a route out.

@@ -7,11 +7,12 @@ import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { releaseVersion } from '#runtime/process/version.ts';
 import { listGuideSteps } from '#tests/guide-steps.ts';
-import { ensureNotebookPackages, findPython } from '#tests/support/python.ts';
+import { ensureNotebookPackages } from '#tests/support/python.ts';
 import type { Account } from '../accounts.ts';
 import type { LabHost } from '../host.ts';
 import { Lab } from '../lab.ts';
 import { quote } from '../shell.ts';
+import { sharePython } from './interpreter.ts';
 
 vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
 const TIMEOUT_MS = 800_000;
@@ -37,7 +38,10 @@ beforeAll(async () => {
   [desk, worker] = [await lab.addHost('desk'), await lab.addHost('worker')];
   await Promise.all([lab.join(desk, '--trust-accounts'), lab.join(worker)]);
   cpSync((await ensureNotebookPackages()).wheels, join(lab.outside, 'wheels'), { recursive: true });
-  await run(desk, `${findPython()} -m venv /mnt/venv && pip install -q ipykernel nbclient`);
+  await run(
+    desk,
+    `${sharePython(lab)}/python3 -m venv /mnt/venv && pip install -q ipykernel nbclient`,
+  );
 });
 afterAll(() => lab.close());
 

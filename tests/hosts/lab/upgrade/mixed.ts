@@ -1,15 +1,16 @@
 /** Interrupts an upgrade after its first host, and uses the cluster under a leader of each release. */
 import { cpSync, existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import { releaseVersion } from '#runtime/process/version.ts';
 import { buildEarlierRelease, PREVIOUS_RELEASE } from '#tests/operations/releases/build.ts';
 import { packCheckout } from '#tests/operations/upgrade/release.ts';
-import { ensurePythonModule, findPython } from '#tests/support/python.ts';
+import { ensurePythonModule } from '#tests/support/python.ts';
 import { type DrillCluster, GPU_HOST, SERVERS } from '../drill/cluster.ts';
 import { type Timeline, waitFor } from '../drill/timeline.ts';
 import { DATA } from '../host.ts';
 import { installOnce } from '../packages.ts';
+import { sharePython } from '../python/interpreter.ts';
 import { quote, requireSuccess } from '../shell.ts';
 import { CREATE_PAYLOAD, DOWNLOADS, features, PRELUDE, PUBLISHER } from './features.ts';
 
@@ -22,7 +23,7 @@ const NEXT_PACKAGE = '/mnt/next/lib/node_modules/mesozoo';
 const CLIENTS = {
   previous: 'export PYTHONPATH=/mnt/previous-python:/mnt/python-packages',
   next: `export PYTHONPATH=${NEXT_PACKAGE}/integrations/python:/mnt/python-packages
-    PATH=${NEXT_PACKAGE}/cli:${NEXT_PACKAGE}/cli/slurm/bin:${dirname(findPython()!)}:$PATH`,
+    PATH=${NEXT_PACKAGE}/cli:${NEXT_PACKAGE}/cli/slurm/bin:/mnt/python/bin:$PATH`,
 };
 
 export class MixedReleases {
@@ -45,6 +46,7 @@ export class MixedReleases {
     };
     for (const [name, source] of Object.entries(sources))
       cpSync(source, this.path(name), { recursive: true, verbatimSymlinks: true });
+    sharePython(this.cluster.lab);
     await this.cluster.runOk(CREATE_PAYLOAD);
   }
 

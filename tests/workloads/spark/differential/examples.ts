@@ -2,6 +2,7 @@
 import { globSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ensureVirtualenv } from '#tests/support/python.ts';
+import { SPARK_3_PYTHON } from '../distribution.ts';
 
 /** An example belongs to the group of its top directory. Those without one are in `core`. */
 export const settingsByGroup = {
@@ -58,7 +59,7 @@ const inputs = {
 /** Returns the path of a Python with the libraries that the examples import. */
 export async function ensureExamplesPython(): Promise<string> {
   const requirements = join(import.meta.dirname, 'requirements.txt');
-  return join(await ensureVirtualenv('spark-examples', requirements), 'python');
+  return join(await ensureVirtualenv('spark-examples', requirements, SPARK_3_PYTHON), 'python');
 }
 
 export function listExamples(sparkHome: string, group: Group) {
