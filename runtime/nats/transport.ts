@@ -16,6 +16,7 @@ import { originToken } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { PAYLOAD_BYTES_MIN, refuseMessage } from '#protocol/nats/payload-sizes.ts';
 import { readRandomBytes } from '../basics/entropy.ts';
+import { countMovedBytes } from '../process/v8-flags.ts';
 import { type ConnectOptions, chooseInboxPrefix } from './connect-options.ts';
 import { reserveHeaderBytes, toDelivery, toHeaders } from './headers.ts';
 import { ErrorCode, Events, NatsError } from './internals.ts';
@@ -124,6 +125,7 @@ export class NatsTransport implements Transport {
     // limit.
     if (!this.connected || this.connection.isClosed() || this.connection.isDraining()) return;
     if (options?.reply !== undefined) this.violations?.recordRequest(subject, options.reply);
+    countMovedBytes(payload.length);
     if (options === undefined) this.connection.publish(subject, payload);
     else
       this.connection.publish(subject, payload, {
@@ -142,6 +144,7 @@ export class NatsTransport implements Transport {
       this.connection.subscribe(subject, {
         ...(options?.queue !== undefined && { queue: options.queue }),
         callback: (error, message) => {
+          if (error === null) countMovedBytes(message.data.length);
           if (error === null && isInbox && isStreamAcknowledgement(message.data)) return;
           if (error === null) return deliver(message, handler);
           this.log.error('subscription rejected', { subject, error });

@@ -4,8 +4,8 @@
  * releases the memory that V8's compilers and Node's buffers have freed.
  */
 import { createRequire } from 'node:module';
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { getHeapStatistics } from 'node:v8';
+import { collectGarbage } from './v8-flags.ts';
 
 /** Each check wakes the process, so an idle process checks less often. */
 const CHECK_INTERVAL_MS = { afterWork: 5_000, atRest: 15_000 };
@@ -26,7 +26,6 @@ const HEAP_BYTES_MAX = 48 * 1024 ** 2;
 /** Time for V8's sweeper threads to release their pages. */
 const SWEEP_MS = 200;
 
-let collect: ((options: object) => void) | undefined;
 let trim: (() => void) | undefined;
 
 /**
@@ -81,14 +80,6 @@ export function startIdleGc(keepCodeFromMs = Number.POSITIVE_INFINITY): void {
   };
   const scheduleCheck = (delayMs: number) => setTimeout(check, delayMs, delayMs).unref();
   scheduleCheck(CHECK_INTERVAL_MS.afterWork);
-}
-
-function collectGarbage(options: object): void {
-  if (collect === undefined) {
-    setFlagsFromString('--expose-gc');
-    collect = runInNewContext('gc') as (options: object) => void;
-  }
-  collect({ ...options, execution: 'sync' });
 }
 
 function loadTrim(): () => void {

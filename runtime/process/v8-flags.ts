@@ -1,4 +1,10 @@
-/** V8 garbage collector flags for the servers, and for commands that move data. */
+/** Tunes V8's garbage collector for the servers, and for commands that move data. */
+
+/** A longer interval costs memory, and saves no cpu time. */
+const MINOR_GC_EVERY_BYTES = 4 * 1024 * 1024;
+
+let bytesUntilMinorGc = Number.POSITIVE_INFINITY;
+let collect: ((options: object) => void) | undefined;
 
 /**
  * For masters, coords and proxies: starts a major GC when the heap has tripled since the last one.
@@ -24,7 +30,9 @@ export function countBuffersWithHeap(): void {
  * is answered (docs/design/storage.md#the-write-path). The same holds for the requests of a proxy.
  */
 export function tuneForShortLivedObjects(): void {
-  collectBuffersEarly();
+  // On Node 24, which an upgraded cluster keeps, dead buffers would otherwise trigger major GCs.
+  // Later versions lack the flag, and would print an error.
+  if (process.versions.node.startsWith('24.')) setFlag('--scavenger-max-new-space-capacity-mb=4');
   // Otherwise one scavenge that finds in-flight writes alive makes V8 allocate all later writes in
   // the old generation.
   setFlag('--no-allocation-site-pretenuring');
@@ -37,13 +45,26 @@ export function tuneForShortLivedObjects(): void {
  */
 export function tuneForBulkData(): void {
   reduceMajorGcFrequency();
-  collectBuffersEarly();
+  bytesUntilMinorGc = MINOR_GC_EVERY_BYTES;
 }
 
-function collectBuffersEarly(): void {
-  // Young buffers are collected at twice this size. By default, V8 would reach its external memory
-  // limit first. Later versions of V8 lack the flag, and would print an error.
-  if (process.versions.node.startsWith('24.')) setFlag('--scavenger-max-new-space-capacity-mb=4');
+/**
+ * Call for each buffer that is read or sent. V8 would let 64 MiB of dead ones gather, and then often
+ * collect the whole heap. Has no effect before `tuneForBulkData`.
+ */
+export function countMovedBytes(bytes: number): void {
+  bytesUntilMinorGc -= bytes;
+  if (bytesUntilMinorGc > 0) return;
+  bytesUntilMinorGc = MINOR_GC_EVERY_BYTES;
+  collectGarbage({ type: 'minor' });
+}
+
+export function collectGarbage(options: object): void {
+  if (collect === undefined) {
+    setFlag('--expose-gc');
+    collect = process.getBuiltinModule('node:vm').runInNewContext('gc');
+  }
+  collect!({ ...options, execution: 'sync' });
 }
 
 /** Every command imports this file, and few need node:v8. */

@@ -27,6 +27,7 @@ import type {
   FileReplies,
 } from '#protocol/tasks/spec/task-files.ts';
 import { tryRead } from '../../basics/try-read.ts';
+import { countMovedBytes } from '../../process/v8-flags.ts';
 import { getDroppedBytes } from '../sandbox/output-file.ts';
 import { isFull } from './file-errors.ts';
 import { listSandbox, readSandbox } from './sandbox-operations.ts';
@@ -165,6 +166,7 @@ export async function readChunk(path: string, offset: number, length: number): P
     const found = await file.stat();
     if (!found.isFile()) throw new MesozooError('NO_FILE', 'it is not a regular file');
     const buffer = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, found.size - offset)));
+    countMovedBytes(buffer.length);
     const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
     const data = buffer.subarray(0, bytesRead);
     return { data, crc32: crc32(data), size: found.size, modifiedAtMs: found.mtimeMs };

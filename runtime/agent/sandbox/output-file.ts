@@ -2,6 +2,7 @@
 import { constants, fstatSync, lstatSync, readlinkSync, readSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { tryRead } from '../../basics/try-read.ts';
+import { countMovedBytes } from '../../process/v8-flags.ts';
 import { getDroppedRecordPath } from './layout.ts';
 import { TaskDirectory } from './task-directory.ts';
 
@@ -39,6 +40,7 @@ function readChunk(path: string, offset: number, length: number) {
   const descriptor = directory.openFile(basename(path), constants.O_RDONLY);
   const { size } = fstatSync(descriptor);
   const { buffer } = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, size - offset)));
+  countMovedBytes(buffer.byteLength);
   const bytes = new Uint8Array(buffer);
   const count = bytes.length === 0 ? 0 : readSync(descriptor, bytes, 0, bytes.length, offset);
   return { bytes: bytes.subarray(0, count), size };

@@ -6,6 +6,7 @@ import { open } from 'node:fs/promises';
 import { assert, MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { FileBatch, FileChunk } from '#protocol/tasks/spec/task-files.ts';
+import { countMovedBytes } from '../../process/v8-flags.ts';
 
 const REQUESTS_IN_FLIGHT = 4;
 const FIRST_LENGTH_BYTES = 128 * 1024;
@@ -56,6 +57,7 @@ export async function* readChunks(
     if (data.length === 0)
       throw new MesozooError('NO_FILE', 'the file was truncated while it was being copied');
     offset += data.length;
+    countMovedBytes(data.length);
     // The agent sends less at a time, so the replies that follow begin after a gap.
     if (data.length < length) {
       lengthMax = data.length;
