@@ -2,11 +2,10 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { startIdleGc } from './idle-gc.ts';
 
 const collections = vi.hoisted(() => [] as { readonly type: string }[]);
-vi.mock('node:vm', () => ({
-  runInNewContext: () => (how: { type: string }) => collections.push(how),
+vi.mock('./v8-flags.ts', () => ({
+  collectGarbage: (how: { type: string }) => collections.push(how),
 }));
 vi.mock('node:v8', () => ({
-  setFlagsFromString: () => undefined,
   getHeapStatistics: () => ({ used_heap_size: 0 }),
 }));
 
