@@ -91,3 +91,15 @@ test('a command uses its own code cache, until one of its own sources changes', 
   utimesSync(join(home, 'squeue.ts'), 1, 1);
   expect(run(`${home}/cli/slurm/bin/squeue`)).toBe('sources');
 });
+
+test('an older Node is refused, unless an upgrade has linked the release to it', () => {
+  const home = createClone();
+  rmSync(join(home, 'package-lock.json'));
+  writeFileSync(join(home, 'cli/launcher/run-cli.cjs'), 'console.log("started")');
+  const older =
+    'data:text/javascript,Object.defineProperty(process.versions,"node",{value:"24.1.0"})';
+  const start = () => run(process.execPath, '--import', older, `${home}/cli/launcher/mesozoo.mjs`);
+  expect(start()).toBe('started');
+  rmSync(join(home, 'node_modules/node/bin/node'));
+  expect(start).toThrow(/needs Node 26 or later, but .* is 24\.1\.0/);
+});
