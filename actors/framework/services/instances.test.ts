@@ -189,6 +189,18 @@ test('an instance on an unreachable agent is replaced, and stopped when the agen
   expect(countByAgent()).toEqual([2, 1, 0]);
 });
 
+test.each([
+  [25_000, 3],
+  [45_000, 4],
+])('an agent announces its restart, and is silent for %i ms: %i starts', (silentMs, starts) => {
+  world.deploy();
+  const agent = world.agents[2]!;
+  agent.send({ type: 'leaving', epoch: agent.epoch, restarts: true });
+  agent.silent = true;
+  world.run(silentMs);
+  expect(world.started).toHaveLength(starts);
+});
+
 test('a master that reaches no agent empties no discovery, and the instances are ready again', () => {
   world.deploy({ volumes: [{ name: 'data', sizeMiB: 10 }] });
   for (const agent of world.agents) agent.silent = true;

@@ -140,8 +140,8 @@ export class LivenessMonitor {
   }
 
   /**
-   * Handles a graceful exit. If the agent `restarts` within the ping timeout, its attempts keep
-   * their state.
+   * Handles a graceful exit. If the agent `restarts`, its attempts keep their state for as long as
+   * `checkAgent` waits for it.
    */
   onLeaving(agent: Agent, restarts = false): void {
     this.deps.log.info('agent leaves', { agentId: agent.id, attempts: agent.attempts.size });
@@ -229,7 +229,10 @@ export class LivenessMonitor {
       if (agent.chart.state === 'unreachable') this.ping(agent, nowMs);
       return;
     }
-    if (nowMs - agent.lastSeenAtMs > timeoutMs)
+    // The instances on an unreachable agent are replaced at once. On a busy host a restart can outlast
+    // the ping timeout, and an upgrade would then restart services that have run throughout.
+    const restartMs = agent.chart.context.isRestarting ? timing.agentRemoveTimeoutMs : 0;
+    if (nowMs - agent.lastSeenAtMs > timeoutMs + restartMs)
       this.loseContact(agent, 'REASON_AGENT_DISCONNECTED', 'the agent does not answer pings');
     else {
       this.ping(agent, nowMs);

@@ -106,7 +106,10 @@ export interface MasterTiming {
   readonly idlePingsPerSecond: number;
   /** An agent that sends nothing for this long becomes unreachable. */
   readonly pingTimeoutMs: number;
-  /** An agent that stays unreachable for this long loses its attempts, except batch tasks. */
+  /**
+   * An agent that stays unreachable for this long loses its attempts, except batch tasks. One that
+   * has announced its restart may be silent for this much longer before it is unreachable.
+   */
   readonly agentRemoveTimeoutMs: number;
   /** The wait for an unreachable agent that an operator has set for all batch tasks. */
   readonly batchUnreachableTimeoutMs?: number | undefined;
