@@ -49,3 +49,29 @@ test.each([
   checkHeard({ master: 'standby', publishes }, true, world.violations);
   expect(world.violations.found).toHaveLength(violations);
 });
+
+test.each([
+  ['has not been told of it', 500, 0],
+  ['has been told of it', 1_520, 1],
+])(
+  'a held repeat stands for a later request, and the standby %s',
+  (_, informedAtMs, violations) => {
+    const record: PublishRecord = {
+      name: 'same',
+      kind: 'plain',
+      isInvalid: false,
+      publishedAtMs: [1_000, 2_000],
+      outcomes: new Map([
+        ['first', 1_010],
+        ['repeat', 1_510],
+      ]),
+      answers: new Set(),
+      inDoubt: new Set(['repeat']),
+      routeLosses: [],
+    };
+    const publishes = record.publishedAtMs.map((atMs) => ({ record, atMs, informedAtMs }));
+    const world = new World({ seed: 1 });
+    checkHeard({ master: 'standby', publishes }, true, world.violations);
+    expect(world.violations.found).toHaveLength(violations);
+  },
+);

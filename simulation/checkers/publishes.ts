@@ -93,25 +93,21 @@ export function checkHeard(
 }
 
 /**
- * Counts the requests before `sinceMs` that the master has missed, and whose commit nobody had
- * announced to it, as when the leader fails in between. It later reads such a receipt, and cannot
- * tell the next equal request from a late copy of the committed one. The contract excepts that loss,
- * because the only remedy is to hold a duplicate of every request that a failed leader has just
- * committed.
+ * Counts the outcomes before `sinceMs` that nobody had announced to the master, as when the leader
+ * fails in between. It reads their receipts later. One that has no copy of its own, because the master
+ * has missed the request or the task is a held repeat, then removes the next equal request. The
+ * contract excepts that, because the only remedy is to hold a duplicate of every request that a failed
+ * leader has just committed. The comparison of the totals still requires an outcome for each copy.
  */
 function countMistakable(
-  { publishedAtMs, outcomes }: PublishRecord,
+  { outcomes }: PublishRecord,
   heard: readonly HeardPublish[],
   sinceMs: number,
 ): number {
   const since = heard.filter(({ atMs }) => atMs >= sinceMs);
   const informedAtMs = Math.min(...since.map(({ informedAtMs }) => informedAtMs));
-  const missed =
-    publishedAtMs.filter((atMs) => atMs < sinceMs).length - (heard.length - since.length);
-  const unannounced = [...outcomes.values()].filter(
-    (atMs) => atMs > informedAtMs && atMs < sinceMs - ANNOUNCEMENT_MS,
-  );
-  return Math.min(missed, unannounced.length);
+  const isUnannounced = (atMs: number) => atMs > informedAtMs && atMs < sinceMs - ANNOUNCEMENT_MS;
+  return [...outcomes.values()].filter(isUnannounced).length;
 }
 
 function describe({ name, publishedAtMs, outcomes, answers, inDoubt }: PublishRecord): string {

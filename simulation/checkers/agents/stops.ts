@@ -16,9 +16,8 @@ interface Stop {
   graceMs: number;
   /** An upper bound of the time after a warning. */
   atAgeMs?: number | undefined;
-  /** How long the current run of the agent could have acted, and whether it has. */
+  /** How long the current run of the agent could have acted. */
   waitedMs: number;
-  isSignalled: boolean;
 }
 
 export class StopChecker {
@@ -26,27 +25,23 @@ export class StopChecker {
   private readonly agent: AgentNode;
   /** By attempt id. */
   private readonly stops = new Map<string, Stop>();
+  /** The attempts that the current run of the agent has signalled for their stop. */
+  private readonly signalled = new Set<string>();
 
   constructor(world: World, agent: AgentNode) {
     this.world = world;
     this.agent = agent;
     world.events.listen((node, event) => {
       if (node !== agent.name || event !== 'process started') return;
-      for (const stop of this.stops.values()) {
-        stop.waitedMs = 0;
-        stop.isSignalled = false;
-      }
+      for (const stop of this.stops.values()) stop.waitedMs = 0;
+      this.signalled.clear();
     });
     this.poll();
   }
 
   onDurable(record: JournalRecord): void {
     if (record.kind !== 'stopping') return;
-    const stop: Stop = this.stops.get(record.attemptId) ?? {
-      graceMs: 0,
-      waitedMs: 0,
-      isSignalled: false,
-    };
+    const stop: Stop = this.stops.get(record.attemptId) ?? { graceMs: 0, waitedMs: 0 };
     stop.graceMs = Math.max(stop.graceMs, record.graceMs);
     // A second record follows when the time after a warning is over.
     if (stop.atAgeMs !== undefined) stop.waitedMs = 0;
@@ -56,10 +51,11 @@ export class StopChecker {
   }
 
   onSignal(attemptId: string, signal: string): void {
-    const stop = this.stops.get(attemptId);
-    if (stop === undefined) return;
-    stop.isSignalled = true;
     const { name, taskProcesses } = this.agent;
+    const stop = this.stops.get(attemptId);
+    // On a slow disk the agent notes the stop and signals, and the record becomes durable later.
+    if (stop !== undefined || taskProcesses.stopNotes.has(attemptId)) this.signalled.add(attemptId);
+    if (stop === undefined) return;
     const spec = taskProcesses.running().find(({ sandbox }) => sandbox === attemptId)?.spec;
     const isBatch = spec?.prerequisites !== undefined && spec.env.MESOZOO_SERVICE === undefined;
     if (!stop.isAbandoned || !isBatch) return;
@@ -81,14 +77,13 @@ export class StopChecker {
       const stop = this.stops.get(sandbox);
       if (stop === undefined || process.actor?.state() === 'stopped') continue;
       stop.waitedMs += POLL_MS;
+      const isSignalled = this.signalled.has(sandbox);
       const limitMs =
-        TOLERANCE_MS +
-        (stop.atAgeMs ?? 0) +
-        (stop.isSignalled ? GRACE_PERIODS_MAX * stop.graceMs : 0);
+        TOLERANCE_MS + (stop.atAgeMs ?? 0) + (isSignalled ? GRACE_PERIODS_MAX * stop.graceMs : 0);
       if (stop.waitedMs > limitMs)
         this.world.violations.report(
           'agent-stops',
-          `${name} has not ${stop.isSignalled ? 'killed' : 'stopped'} ${sandbox} within ${limitMs} ms of its stop`,
+          `${name} has not ${isSignalled ? 'killed' : 'stopped'} ${sandbox} within ${limitMs} ms of its stop`,
         );
     }
   }
