@@ -11,7 +11,7 @@ import { openShell } from '../shell.ts';
 import { type Shell, startLoad } from './load.ts';
 import { packCheckout } from './release.ts';
 import { startSeries } from './series.ts';
-import { StatefulService, UnchangedServices, writeApplication } from './services.ts';
+import { AGENTS, StatefulService, UnchangedServices, writeApplication } from './services.ts';
 
 const GUIDE = 'operations/upgrades.md';
 const PATIENT = { timeout: 120_000, interval: 500 };
@@ -71,7 +71,7 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
   // Without `.mesozoo`, a package that runs as root would keep its data in /var/lib.
   await run('mkdir .mesozoo');
   await run(
-    'mesozoo up --detach --no-example --no-link --agents 2 --resources "before:1;during:1;series:1"',
+    `mesozoo up --detach --no-example --no-link --agents ${AGENTS} --resources "before:1;during:1;series:1"`,
   );
   const data = new DataDirectory(join(directory, '.mesozoo'));
   const clientPorts = [1, 2, 3].map(findLocalCluster(data)!.clientPort);
@@ -86,7 +86,10 @@ test('the previous release is upgraded, rolled back, upgraded and finalized, and
   const finishEarlierSeries = await startSeries(shell, 'before');
   await runGuide(GUIDE, 'Upgrade');
   await finishEarlierSeries();
-  expect(data.read('settings.json')).toMatchObject({ agents: 2, 'port-offset': shell.portOffset });
+  expect(data.read('settings.json')).toMatchObject({
+    agents: AGENTS,
+    'port-offset': shell.portOffset,
+  });
   expect(await listReleases()).toEqual([releaseVersion]);
   expect(await readClusterVersion()).toBe(toClusterVersion(PREVIOUS_RELEASE));
   for (const command of ['mesozoo', NEXT])

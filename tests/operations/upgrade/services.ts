@@ -65,7 +65,14 @@ const VALUES: Record<string, Partial<ServiceInput>> = {
   },
 };
 
-/** Services whose files omit or write defaults, and never change. */
+/** The drill's cluster has this many agents. */
+export const AGENTS = 2;
+
+/**
+ * Services whose files omit or write defaults, and never change. They are `per-agent`, because in a
+ * rollback the leader is of release 1.4, which moves any other instance if a busy host takes over
+ * 10 s to restart its agent.
+ */
 export class UnchangedServices {
   private readonly shell: Shell;
   private readonly services: Record<string, Partial<ServiceInput>> = {};
@@ -80,6 +87,7 @@ export class UnchangedServices {
     for (const [kind, values] of Object.entries(VALUES))
       services[`${kind}-${tag}`] = {
         command: `echo $MESOZOO_SERVICE >> '${shell.directory}/unchanged.starts'; exec sleep 3600`,
+        count: 'per-agent',
         resources: { cpus: 0.01, mem: 32, ports: 1 },
         ...values,
       };
@@ -87,7 +95,7 @@ export class UnchangedServices {
     await shell.run(`${mesozoo} service apply unchanged.json`);
   }
 
-  /** Applies the files again. Expects that each service has had one version and one start. */
+  /** Applies the files again. Expects that each service has had one version, and one start on each agent. */
   async check(mesozoo: string): Promise<void> {
     const { directory, run } = this.shell;
     const names = Object.keys(this.services).sort();
@@ -98,8 +106,15 @@ export class UnchangedServices {
     expect(all.filter(({ name }) => names.includes(name))).toMatchObject(
       names.map((name) => ({ name, version: 1 })),
     );
-    const starts = readFileSync(join(directory, 'unchanged.starts'), 'utf8');
-    expect(starts.trim().split('\n').sort()).toEqual(names);
+    const starts = readFileSync(join(directory, 'unchanged.starts'), 'utf8').trim().split('\n');
+    // The status of a service that has started again says why its first task has ended.
+    const statuses: string[] = [];
+    for (const name of names)
+      if (starts.filter((started) => started === name).length > AGENTS)
+        statuses.push(await run(`${mesozoo} service status ${name}`));
+    expect(starts.sort(), statuses.join('\n')).toEqual(
+      names.flatMap((name) => Array(AGENTS).fill(name)),
+    );
   }
 }
 
