@@ -10,7 +10,8 @@ import { startRealSlurm } from '#tests/support/slurm/real-slurm.ts';
 import { HYPERQUEUE } from '../tasks/contenders/hyperqueue.ts';
 import { runProgram } from '../tasks/contenders/run-command.ts';
 
-const MODULE_PACKAGES = ['nats-py==2.17.0', 'cloudpickle==3.1.3', 'msgpack==1.2.4'];
+/** Dask 2027.1 refuses a later cloudpickle. */
+const MODULE_PACKAGES = ['nats-py==2.17.0', 'cloudpickle==3.1.2', 'msgpack==1.2.4'];
 
 interface Started {
   /** What the client's process needs to find the system. */
