@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { raiseAddressTimeout } from '#runtime/basics/address-timeout.ts';
 import { isHostStopping } from '#runtime/basics/host-state.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
-import { tuneForBulkData } from '#runtime/process/v8-flags.ts';
+import { expectBulkData } from '#runtime/process/v8-flags.ts';
 import type { Interrupt, Platform } from './core/context.ts';
 import { exitCodes } from './core/exit-codes.ts';
 import { openPipedInput } from './core/input-source.ts';
@@ -18,8 +18,6 @@ import { getWorkingDirectory } from './tasks/options/submit-environment.ts';
 const SAME_SIGNAL_MS = 300;
 
 const BULK_COMMANDS = ['submit', 'logs', 'attach', 'exec', 'cp', 'forward', 'srun'];
-/** A changed V8 flag voids the code cache of what is loaded later, and a short run needs none. */
-const TUNE_GC_AFTER_MS = 250;
 
 const outputClosed = new Set<() => void>();
 
@@ -68,8 +66,7 @@ exitOnOutputError(commandName === 'slurm' ? slurmCommandName : 'mesozoo', () => 
   outputClosed.clear();
 });
 
-if (process.argv.slice(2, 4).some((word) => BULK_COMMANDS.includes(word)))
-  setTimeout(tuneForBulkData, TUNE_GC_AFTER_MS).unref();
+if (process.argv.slice(2, 4).some((word) => BULK_COMMANDS.includes(word))) expectBulkData();
 
 const clusterCommands: CommandTable = {
   up: async () => (await import('./up/commands.ts')).addUp,

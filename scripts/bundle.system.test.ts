@@ -152,14 +152,14 @@ test('a source that is edited during a build keeps the time of the version that 
 
 describe('the code cache', () => {
   /** Runs a bundle of two chunks that require each other, and returns its output. */
-  function runCached(cacheName: string, exitCode = 0): string {
+  function runCached(cacheName: string, exitCode = 0, afterwards = ''): string {
     const entry = join(directory, 'one.cjs');
     writeFileSync(
       entry,
       `exports.word = 'hi'; console.log(require('./two.cjs').say()); process.exitCode = +process.argv[1];`,
     );
     writeFileSync(join(directory, 'two.cjs'), `exports.say = () => require('./one.cjs').word;`);
-    const program = `require('${root}cli/launcher/code-cache.cjs').runWithCodeCache('${entry}', (name) => '${directory}/${cacheName}/' + name)`;
+    const program = `require('${root}cli/launcher/code-cache.cjs').runWithCodeCache('${entry}', (name) => '${directory}/${cacheName}/' + name); ${afterwards}`;
     const result = spawnSync(process.execPath, ['-e', program, `${exitCode}`], {
       encoding: 'utf8',
     });
@@ -181,6 +181,11 @@ describe('the code cache', () => {
     writeFileSync(join(directory, 'foreign', 'one.cjs'), '');
     expect(runCached('foreign')).toBe('hi\n');
     expect(statSync(join(directory, 'foreign', 'one.cjs')).size).toBeGreaterThan(0);
+  });
+
+  test('is not written by a run that has changed a flag of V8', () => {
+    runCached('tuned', 0, `v8.setFlagsFromString('--heap-growing-percent=200')`);
+    expect(existsSync(join(directory, 'tuned'))).toBe(false);
   });
 
   test('is optional when it cannot be written', () =>

@@ -25,22 +25,33 @@ function runWithCodeCache(entry, toCachePath) {
   const directory = dirname(entry);
   const modules = new Map();
   const unsaved = new Map();
+  let firstTag;
   const requireChunk = (id) => (id.startsWith('./') ? load(id.slice(2)) : require(id));
   function load(name) {
     if (modules.has(name)) return modules.get(name).exports;
     const [filename, cachedData] = [join(directory, name), readCache(toCachePath(name))];
     const text = `(function(exports,require,module,__filename,__dirname){${readFileSync(filename, 'utf8')}\n})`;
     const script = new Script(text, { filename, cachedData });
-    if (script.cachedDataRejected !== false) unsaved.set(toCachePath(name), script);
+    if (script.cachedDataRejected !== false) {
+      firstTag ??= getVersionTag();
+      unsaved.set(toCachePath(name), script);
+    }
     const chunk = { exports: {} };
     modules.set(name, chunk);
     script.runInThisContext()(chunk.exports, requireChunk, chunk, filename, directory);
     return chunk.exports;
   }
   process.once('exit', (exitCode) => {
-    if (exitCode === 0) for (const [path, script] of unsaved) writeCache(path, script);
+    // V8 stamps the code with its present flags. If this run has changed one, the next would reject it.
+    if (exitCode !== 0 || unsaved.size === 0 || getVersionTag() !== firstTag) return;
+    for (const [path, script] of unsaved) writeCache(path, script);
   });
   load(basename(entry));
+}
+
+/** Loads node:v8 only in a run that has something to save. */
+function getVersionTag() {
+  return require('node:v8').cachedDataVersionTag();
 }
 
 function readCache(path) {

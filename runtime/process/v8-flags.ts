@@ -4,6 +4,7 @@
 const MINOR_GC_EVERY_BYTES = 4 * 1024 * 1024;
 
 let bytesUntilMinorGc = Number.POSITIVE_INFINITY;
+let isTunedForBulkData = false;
 let collect: ((options: object) => void) | undefined;
 
 /**
@@ -45,16 +46,26 @@ export function tuneForShortLivedObjects(): void {
  */
 export function tuneForBulkData(): void {
   reduceMajorGcFrequency();
+  isTunedForBulkData = true;
+  expectBulkData();
+}
+
+/**
+ * For commands: postpones `tuneForBulkData` until data really moves, because a changed flag voids
+ * V8's code cache.
+ */
+export function expectBulkData(): void {
   bytesUntilMinorGc = MINOR_GC_EVERY_BYTES;
 }
 
 /**
  * Call for each buffer that is read or sent. V8 would let 64 MiB of dead ones gather, and then often
- * collect the whole heap. Has no effect before `tuneForBulkData`.
+ * collect the whole heap. Has no effect before one of the two functions above.
  */
 export function countMovedBytes(bytes: number): void {
   bytesUntilMinorGc -= bytes;
   if (bytesUntilMinorGc > 0) return;
+  if (!isTunedForBulkData) tuneForBulkData();
   bytesUntilMinorGc = MINOR_GC_EVERY_BYTES;
   collectGarbage({ type: 'minor' });
 }
