@@ -213,7 +213,8 @@ describe('the real agent of a joined host', () => {
     expect(readAgentZnode(fixture)).toMatchObject({ state: 'registered' });
 
     fixture.agent.stop(() => undefined);
-    fixture.run(15_000);
+    // It has announced a restart, so it becomes unreachable after 40 s.
+    fixture.run(45_000);
     expect(readAgentZnode(fixture)).toBeUndefined();
   });
 
