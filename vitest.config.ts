@@ -1,5 +1,10 @@
 import { defineConfig } from 'vitest/config';
+import { disableFastApiCalls } from './runtime/process/v8-flags.ts';
+import { WORKER_FLAGS } from './simulation/core/worker-flags.ts';
 import { LongestFirstSequencer } from './tests/support/sequencer.ts';
+
+// For Vitest's own process, which loads this file.
+disableFastApiCalls();
 
 const exclude = ['**/node_modules/**', '.mesozoo/**'];
 const slow = '**/*.slow.test.ts';
@@ -43,6 +48,7 @@ export default defineConfig({
       MESOZOO_NATS_RELEASES: 'http://127.0.0.1:1',
       PYTHONDONTWRITEBYTECODE: '',
     },
+    execArgv: WORKER_FLAGS,
     setupFiles: ['tests/support/property-seed.ts'],
     // These timeouts catch hangs. They are generous, so that a slow host does not fail a test.
     expect: { poll: { timeout: 30_000 } },

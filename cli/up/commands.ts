@@ -6,6 +6,7 @@ import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { closeInheritedDescriptors } from '#runtime/basics/inherited-descriptors.ts';
 import { EXIT_UNSUPPORTED_FORMAT } from '#runtime/process/exit-codes.ts';
+import { disableFastApiCalls } from '#runtime/process/v8-flags.ts';
 import { isPackage, version } from '#runtime/process/version.ts';
 import { startAtBoot, stopAtBoot, writeReadyFile } from '#supervisor/boot/at-boot.ts';
 import { enterServerScope } from '#supervisor/boot/server-scope.ts';
@@ -180,6 +181,7 @@ export async function runUp(rawOptions: RawOptions, external?: WrittenAddress): 
   );
   printSettings(data, plan, terminal);
   await enterServerScope(data, options);
+  disableFastApiCalls();
   const supervisor = new Supervisor({ plan, data, reporter: terminal, contexts: clientContexts });
   const exitCode = await supervisor.run(async (ready) => {
     keepLogin?.();

@@ -22,6 +22,7 @@ import {
   SETTINGS_VARIABLE,
 } from '#protocol/services/ingress.ts';
 import { raiseAddressTimeout } from '../basics/address-timeout.ts';
+import { disableFastApiCalls } from '../process/v8-flags.ts';
 import { Caddy } from './caddy.ts';
 import {
   buildCaddyConfig,
@@ -36,6 +37,7 @@ import { createResponder } from './responder.ts';
 const INTERVAL_MS = 500;
 
 async function main(): Promise<void> {
+  disableFastApiCalls();
   raiseAddressTimeout();
   // Caddy must read the routes. It keeps its own files private.
   process.umask(0o022);

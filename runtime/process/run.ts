@@ -22,6 +22,7 @@ import { EXIT_INTERNAL, toExitCode } from './exit-codes.ts';
 import { startIdleGc } from './idle-gc.ts';
 import { createWhenReady, startReadyFile } from './ready-file.ts';
 import { getSystemStats } from './system-stats.ts';
+import { disableFastApiCalls } from './v8-flags.ts';
 import { version } from './version.ts';
 
 /**
@@ -53,6 +54,7 @@ export interface ProcessOptions<Kind extends ProcessKind, P extends HostedPorts>
 export async function runProcess<Kind extends ProcessKind, P extends HostedPorts>(
   options: ProcessOptions<Kind, P>,
 ): Promise<void> {
+  disableFastApiCalls();
   raiseAddressTimeout();
   let config: ProcessConfig<Kind>;
   try {

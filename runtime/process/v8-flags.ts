@@ -1,4 +1,4 @@
-/** Tunes V8's garbage collector for the servers, and for commands that move data. */
+/** Sets V8's flags for the servers, and for commands that move data. */
 
 /** A longer interval costs memory, and saves no cpu time. */
 const MINOR_GC_EVERY_BYTES = 4 * 1024 * 1024;
@@ -6,6 +6,15 @@ const MINOR_GC_EVERY_BYTES = 4 * 1024 * 1024;
 let bytesUntilMinorGc = Number.POSITIVE_INFINITY;
 let isTunedForBulkData = false;
 let collect: ((options: object) => void) | undefined;
+
+/**
+ * For every process that runs long enough for V8's top-tier compiler. Node 26 aborts if a GC discards
+ * optimized code during its direct call of a native function, such as `crc32`
+ * (findings/v8-aborts-after-gc-in-fast-api-call.sh).
+ */
+export function disableFastApiCalls(): void {
+  setFlag('--no-turbo-fast-api-calls');
+}
 
 /**
  * For masters, coords and proxies: starts a major GC when the heap has tripled since the last one.
@@ -45,6 +54,7 @@ export function tuneForShortLivedObjects(): void {
  * `countBuffersWithHeap`: dead buffers would raise the next limit, and memory grow with the transfer.
  */
 export function tuneForBulkData(): void {
+  disableFastApiCalls();
   reduceMajorGcFrequency();
   isTunedForBulkData = true;
   expectBulkData();

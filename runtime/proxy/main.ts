@@ -12,7 +12,11 @@ import { assertMessageFormat } from '#protocol/core/formats.ts';
 import type { CatalogEntry } from '#protocol/services/catalog.ts';
 import { isHostStopping } from '../basics/host-state.ts';
 import { createLogger } from '../basics/log.ts';
-import { reduceMajorGcFrequency, tuneForShortLivedObjects } from '../process/v8-flags.ts';
+import {
+  disableFastApiCalls,
+  reduceMajorGcFrequency,
+  tuneForShortLivedObjects,
+} from '../process/v8-flags.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
 import {
   HEARTBEAT_MS,
@@ -192,6 +196,7 @@ function exit(): never {
 // The log may be on a full disk, which must not stop the proxy.
 process.stderr.on('error', () => undefined);
 process.umask(0o077);
+disableFastApiCalls();
 reduceMajorGcFrequency();
 tuneForShortLivedObjects();
 // With a MesozooError, another agent's proxy was faster.

@@ -3,8 +3,10 @@
  * result. A seed's result does not depend on the worker that ran it. A worker that exits or hangs
  * fails its seed, and is replaced.
  */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { WORKER_FLAGS } from '../core/worker-flags.ts';
 import type { ProfileName } from '../faults/profile.ts';
 import type { RunResult } from '../run.ts';
 import { CPU_POLL_MS, readCpuSeconds } from './cpu-time.ts';
@@ -51,7 +53,7 @@ async function feedWorker(options: CampaignOptions): Promise<void> {
   while (!options.signal.aborted) {
     const job = options.nextJob();
     if (job === undefined) break;
-    worker ??= fork(WORKER_PATH, [], { execArgv: [] });
+    worker ??= fork(WORKER_PATH, [], { execArgv: WORKER_FLAGS });
     const outcome = await runJob(worker, job, options);
     if (outcome === undefined) break;
     if (outcome.result === undefined) worker = undefined;

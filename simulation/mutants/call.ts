@@ -1,5 +1,7 @@
 /** Lets a test show that it can fail: runs one of its functions against a mutant. */
+
 import { fork } from 'node:child_process';
+import { WORKER_FLAGS } from '../core/worker-flags.ts';
 import { getMutant } from './catalog.ts';
 import { type Mutant, MutantError } from './core/mutant.ts';
 
@@ -25,7 +27,7 @@ export function callWithMutant<Parameters extends unknown[], Result>(
   const mutant = getMutant(name);
   const call: Call = { mutant, moduleUrl: module.href, exportName: exported.name, parameters };
   const child = fork(new URL('./call-worker.ts', import.meta.url), {
-    execArgv: [],
+    execArgv: WORKER_FLAGS,
     serialization: 'advanced',
   });
   return new Promise((resolve, reject) => {

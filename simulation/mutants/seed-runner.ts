@@ -1,6 +1,8 @@
 /** Runs seeds one after another in a child process, and measures and limits its cpu time. */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { CPU_POLL_MS, readCpuSeconds } from '../campaign/cpu-time.ts';
+import { WORKER_FLAGS } from '../core/worker-flags.ts';
 import type { ProfileName } from '../faults/profile.ts';
 import { type Mutant, MutantError } from './core/mutant.ts';
 
@@ -47,7 +49,7 @@ export class SeedRunner {
   /** Throws MutantError if the mutant is not valid code. */
   async run(trial: Trial, cpuSecondsMax: number): Promise<SeedOutcome> {
     if (this.child === undefined) {
-      this.child = fork(new URL('./seed-worker.ts', import.meta.url), { execArgv: [] });
+      this.child = fork(new URL('./seed-worker.ts', import.meta.url), { execArgv: WORKER_FLAGS });
       this.cpuSeconds = 0;
     }
     const startSeconds = this.cpuSeconds;

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
 
 /** Release 1.4.0 has 197,084 lines by this count. */
-const CODE_LINES_MAX = 204_302;
+const CODE_LINES_MAX = 204_317;
 const PRODUCT_FILES =
   '{actors,cli,formats,machines,protocol,runtime,supervisor,web}/**/*.{ts,js,cjs,mjs,pl,py,sh,css}';
 
