@@ -2,6 +2,7 @@
 
 import asyncio
 import concurrent.futures
+import gc
 import hashlib
 import os
 import signal
@@ -43,6 +44,12 @@ class ExecutorTest(CommonCases, unittest.TestCase):
         self.assertEqual(list(results), [at * letter for at, letter in enumerate("abcdefg")])
         self.assertEqual(self.list_states(results.number), ["FINISHED"] * 3)
         self.assertEqual(list(self.executor.map(str, [])), [])
+
+    def test_a_call_finds_the_interpreter_with_its_defaults(self) -> None:
+        def read_settings() -> tuple[object, ...]:
+            return gc.isenabled(), sys.get_lazy_imports(), sys.get_lazy_imports_filter()
+
+        self.assertEqual(self.executor.submit(read_settings).result(), (True, "normal", None))
 
     def test_replaces_a_process_pool(self) -> None:
         def set_offset(value: int) -> None:

@@ -4,6 +4,7 @@ The syntax is that of Python 3.6, so that an old interpreter gets as far as sayi
 wrong one.
 """
 
+import gc
 import json
 import os
 import sys
@@ -41,7 +42,7 @@ def main() -> int:
     # interpreter that it has named.
     sys.path[:1] = settings["path"] or [os.getcwd()]
     try:
-        __import__("cloudpickle")
+        _import_cloudpickle()
     except ImportError:
         return refuse(sandbox, f"needs cloudpickle, but {here} lacks it; install it there")
     _limit_threads(settings["threads"])
@@ -54,6 +55,23 @@ def main() -> int:
     from .task import run_task
 
     return run_task(sandbox, settings)
+
+
+def _import_cloudpickle() -> None:
+    """A plain import would take more than half of a short call's time."""
+    mode = sys.get_lazy_imports()
+    # It needs `uuid` only to pickle a class, and `traceback` only through `logging`.
+    sys.set_lazy_imports_filter(lambda _importer, name, _names: name in ("traceback", "uuid"))
+    sys.set_lazy_imports("all")
+    gc.disable()
+    try:
+        __import__("cloudpickle")
+    finally:
+        sys.set_lazy_imports(mode)
+        sys.set_lazy_imports_filter(None)
+        # The modules stay until the end, so no collection needs to visit them.
+        gc.freeze()
+        gc.enable()
 
 
 def _limit_threads(count: "int | None") -> None:
