@@ -15,7 +15,7 @@ import { promisify } from 'node:util';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { readCommit } from '#runtime/process/commit.ts';
 import { isPackage } from '#runtime/process/version.ts';
-import { lockDirectory } from '#runtime/storage/directory-lock.ts';
+import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const run = promisify(execFile);
@@ -62,12 +62,12 @@ export async function buildArchives(directory: string): Promise<Archives> {
   }
 }
 
-/** Two concurrent runs of `npm pack` would delete each other's dist/. */
+/** Two runs of `npm pack` would delete each other's dist/, also from different containers. */
 async function waitForLock(directory: string): Promise<() => void> {
   const deadlineMs = performance.now() + PACK_MS;
   for (;;) {
     try {
-      return await lockDirectory(directory);
+      return await lockDataDirectory(directory);
     } catch (error) {
       if (!(error instanceof MesozooError) || performance.now() > deadlineMs) throw error;
       await pause(LOCK_RETRY_MS);

@@ -52,7 +52,7 @@ report() {
   for pid in $(pgrep -f "nats-server -c $PWD/$2/"); do echo "$1: $(/proc/$pid/exe --version)"; done
 }
 for host in first second; do mkdir $host-bin && cp "$1" $host-bin; done
-trap 'on second down --now --data second; on first down --now --data first' EXIT
+trap 'on second down --now --data second || true; on first down --now --data first' EXIT
 
 on first up --detach --no-example --no-link --masters 1 --anonymous off --data first --port-offset ${first}
 report alone first
