@@ -58,9 +58,9 @@ def main() -> int:
 
 
 def _import_cloudpickle() -> None:
-    """A plain import would take more than half of a short call's time."""
-    mode = sys.get_lazy_imports()
-    # It needs `uuid` only to pickle a class, and `traceback` only through `logging`.
+    """A plain import would take about half of a short call's time."""
+    mode, own_filter = sys.get_lazy_imports(), sys.get_lazy_imports_filter()
+    # cloudpickle needs `uuid` only to pickle a class, and `traceback` only through `logging`.
     sys.set_lazy_imports_filter(lambda _importer, name, _names: name in ("traceback", "uuid"))
     sys.set_lazy_imports("all")
     gc.disable()
@@ -68,7 +68,7 @@ def _import_cloudpickle() -> None:
         __import__("cloudpickle")
     finally:
         sys.set_lazy_imports(mode)
-        sys.set_lazy_imports_filter(None)
+        sys.set_lazy_imports_filter(own_filter)
         # The modules stay until the end, so no collection needs to visit them.
         gc.freeze()
         gc.enable()
