@@ -8,8 +8,8 @@ let isTunedForBulkData = false;
 let collect: ((options: object) => void) | undefined;
 
 /**
- * For every process that runs long enough for V8's top-tier compiler. Node 26 aborts if a GC discards
- * optimized code during its direct call of a native function, such as `crc32`
+ * For servers, and for commands that move data. Node 26 aborts if a GC discards optimized code
+ * during its direct call of a native function, such as `crc32`
  * (findings/v8-aborts-after-gc-in-fast-api-call.sh).
  */
 export function disableFastApiCalls(): void {
