@@ -11,6 +11,7 @@ import { promisify } from 'node:util';
 import { connect } from 'nats';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { InstanceOutput } from '#protocol/services/service-views.ts';
+import { removeSlowNotices } from '#tests/support/slow-notices.ts';
 import { pause, requestJson } from '../cluster/harness.ts';
 import { openDocker } from '../prerequisites/docker.ts';
 import { openSession } from '../zookeeper/session.ts';
@@ -78,7 +79,7 @@ describe('docker compose', () => {
       });
     expect(run('status').stdout).toMatch(/master-[12]-[0-9a-f]{8} leads/);
     const submitted = run('submit', '--no-cwd', '--', 'echo', 'hi');
-    expect(submitted.stderr).toBe('');
+    expect(removeSlowNotices(submitted.stderr)).toBe('');
     expect(submitted).toMatchObject({ status: 0, stdout: 'hi\n' });
   }, 30_000);
 

@@ -4,6 +4,7 @@
  * host, so its example is checked against the API schemas: every subject and field that it uses must
  * exist. tests/python/ runs the examples of Python.
  */
+
 import { spawn } from 'node:child_process';
 import {
   chmodSync,
@@ -22,6 +23,7 @@ import { pipeline } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { subjectTable } from '#protocol/nats/subject-table.ts';
 import { type TaskRequestName, taskRequests } from '#protocol/tasks/task-api.ts';
+import { removeSlowNotices } from '#tests/support/slow-notices.ts';
 import { natsCommandPath } from '../hosts/latest-nats.ts';
 import { reservePort } from '../support/nats-server.ts';
 import { startCluster, type TestCluster } from './harness.ts';
@@ -84,7 +86,7 @@ function run(program: string, args: readonly string[], path = ''): Promise<RunRe
   child.stderr.on('data', (chunk) => (stderr += chunk));
   return new Promise((done) => {
     child.on('close', (exitCode) =>
-      done({ exitCode, lines: stdout.trimEnd().split('\n'), stderr }),
+      done({ exitCode, lines: stdout.trimEnd().split('\n'), stderr: removeSlowNotices(stderr) }),
     );
   });
 }

@@ -2,12 +2,14 @@
  * A shell in an empty directory, in which `mesozoo up` takes free ports. All ends with the test.
  * `mesozoo` is this checkout, unless the variable INSTALLATION names another directory.
  */
+
 import { execFile } from 'node:child_process';
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { tryReadText } from '#runtime/basics/try-read.ts';
+import { removeSlowNotices } from '#tests/support/slow-notices.ts';
 import { listGuideSteps } from '../guide-steps.ts';
 import { reserveLowPortOffset } from '../support/nats-server.ts';
 
@@ -42,8 +44,7 @@ mesozoo() {
   const attempt = (command: string) =>
     new Promise<{ isSuccess: boolean; output: string }>((done) =>
       execFile('sh', ['-c', `${prelude}\n${command}`], { cwd: directory, env }, (error, output) =>
-        // A busy host causes notices about slow replies.
-        done({ isSuccess: error === null, output: output.replace(/^.*still trying\n/gm, '') }),
+        done({ isSuccess: error === null, output: removeSlowNotices(output) }),
       ),
     );
   const expectOutcome = (isExpected: boolean) => async (command: string) => {

@@ -2,10 +2,12 @@
  * Runs the commands of deploying.md and applications.md on a real cluster, in a copy of examples/services/.
  * Only the two ports differ. In a guide's output, "…" matches any text, and alone any lines.
  */
+
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { removeSlowNotices } from '#tests/support/slow-notices.ts';
 import { createCommandRunners } from '../cluster/command-runner.ts';
 import { readLoginEnv, startCluster, type TestCluster } from '../cluster/harness.ts';
 import { listGuideSteps } from '../guide-steps.ts';
@@ -48,8 +50,7 @@ ${command}`;
   };
   return new Promise((done) =>
     execFile('sh', ['-c', script], { cwd: directory, env, timeout: 120_000 }, (error, output) =>
-      // A busy host causes notices about slow replies.
-      done({ isSuccess: error === null, output: output.replace(/^.*still trying\n/gm, '') }),
+      done({ isSuccess: error === null, output: removeSlowNotices(output) }),
     ),
   );
 }

@@ -13,8 +13,12 @@ const SECRETS = ['COORD', 'MASTER', 'AGENT', 'CLIENT', 'SYSTEM'].map(
 );
 const EXPORT = `export ${SECRETS.join(' ')} MESOZOO_NATS=nats://127.0.0.1:4222`;
 
+/**
+ * Linux divides cpu time among sessions as among containers. In one session, a whole cluster would
+ * get the share of one server of another test.
+ */
 const startContainer = (name: string, variables: string, command: string) =>
-  `${variables} unshare --uts sh -c 'hostname ${name}; exec "$@"' sh ${AS_NODE} ${command} \
+  `${variables} setsid unshare --uts sh -c 'hostname ${name}; exec "$@"' sh ${AS_NODE} ${command} \
     &>${name}.log & echo $! >/run/${name}.pid`;
 
 function startServer(name: string, variables: string): string {

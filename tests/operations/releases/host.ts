@@ -16,6 +16,8 @@ const DISK = '/run/disk';
 const VARIABLES = [
   'PATH=/run/bin:/usr/bin:/bin HOME=/run/home',
   'MESOZOO_CPUS=8 MESOZOO_MEM=8192 MESOZOO_DISK=10000 MESOZOO_RESOURCES=slot:1',
+  // With a raised priority, these clusters would starve those of Compose and of other tests.
+  'MESOZOO_CPU_PRIORITY=0',
   // With the defaults, a recording would lose its output after a week, and its tasks in the end.
   'MESOZOO_HISTORY_DAYS=3650 MESOZOO_OUTPUT_DAYS=3650',
 ].join(' ');

@@ -1,4 +1,5 @@
 /** What a release lists of its contents, and the comparison with what a later one lists. */
+import { removeSlowNotices } from '#tests/support/slow-notices.ts';
 import {
   type Contents,
   formatLogin,
@@ -45,7 +46,8 @@ export async function takeListing(run: Run, all: readonly Contents[]): Promise<L
 
 export async function runCommands(run: Run, commands: readonly string[]): Promise<Listing> {
   const listing: Listing = {};
-  for (const command of commands) listing[command] = await read(run, command);
+  for (const command of commands)
+    listing[command] = removeSlowNotices(await read(run, command)).trimEnd();
   return listing;
 }
 

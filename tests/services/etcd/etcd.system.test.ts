@@ -3,6 +3,7 @@
  * namespaces of its own, for port 53, for /etc/resolv.conf, and to have the unpacked etcd on the
  * tasks' PATH. The tests run in order.
  */
+
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,6 +12,7 @@ import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import { removeSlowNotices } from '#tests/support/slow-notices.ts';
 import { listGuideSteps } from '../../guide-steps.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
@@ -32,7 +34,7 @@ ${command}`;
   const { stdout } = await promisify(execFile)('nsenter', args).catch((error) => {
     throw new Error(`${command} failed: ${error.stdout}`);
   });
-  return stdout.replace(/^.*still trying\n/gm, '');
+  return removeSlowNotices(stdout);
 }
 
 async function getStatus(): Promise<ServiceStatus> {

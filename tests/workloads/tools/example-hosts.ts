@@ -2,11 +2,13 @@
  * A cluster of hosts in namespaces, which share a copy of an example. The programs under test
  * listen on fixed ports of all interfaces, and this network has no route to any other.
  */
+
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { commandsDirectory } from '#cli/slurm/command.ts';
 import { quoteShellWord } from '#protocol/core/shell-quote.ts';
+import { removeSlowNotices } from '#tests/support/slow-notices.ts';
 import { listGuideSteps } from '../../guide-steps.ts';
 import { natsPrograms } from '../../hosts/nats-programs.ts';
 import { type Host, Network } from '../../hosts/network.ts';
@@ -104,8 +106,7 @@ export function createExampleHosts(
     expect(steps).not.toEqual([]);
     for (const { command, pattern } of steps) {
       const output = `${await run(command, variables)}\n`;
-      // A busy host causes notices about slow replies.
-      expect(output.replace(/^.*still trying\n| +$/gm, ''), command).toMatch(pattern);
+      expect(removeSlowNotices(output).replace(/ +$/gm, ''), command).toMatch(pattern);
     }
   }
 

@@ -1,7 +1,9 @@
 /** Runs the same files under Compose and under mesozoo. MESOZOO_TEST_LONG=1 runs all cases. */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { removeSlowNotices } from '#tests/support/slow-notices.ts';
 import { listGuideSteps } from '../../../guide-steps.ts';
 import { isLong } from '../../../long-form.ts';
 import { ImageHost } from '../host.ts';
@@ -135,8 +137,7 @@ services:
     if (isLong) steps.push(...listGuideSteps(read('docs/tutorials/compose.md')));
     for (const { command, pattern } of steps) {
       const output = await host.shell(`exec 2>&1; ${command}`, { cwd });
-      // A busy host causes notices about slow replies.
-      expect(output.replace(/^.*still trying\n/gm, ''), command).toMatch(pattern);
+      expect(removeSlowNotices(output), command).toMatch(pattern);
     }
   });
 

@@ -1,4 +1,5 @@
 /** What the table of engines promises. MESOZOO_TEST_LONG=1 adds Podman 4, and root's Podman. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, statSync } from 'node:fs';
@@ -7,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
 import { probe } from '#runtime/agent/processes/probe.ts';
 import { connector } from '#runtime/agent/processes/testing/connector.ts';
+import { removeSlowNotices } from '#tests/support/slow-notices.ts';
 import { createTask, TestAgent } from '../../../executors/agent.ts';
 import { IMAGE } from '../../../executors/engine.ts';
 import { listGuideSteps } from '../../../guide-steps.ts';
@@ -106,7 +108,7 @@ describe("rootless Docker, beside root's", () => {
   test.concurrent('runs the Compose tutorial', async () => {
     account.write({ 'compose.yaml': read('examples/compose/compose.yaml') });
     for (const { command, pattern } of listGuideSteps(read('docs/tutorials/compose.md')))
-      expect((await account.shell(command)).replace(/^.*still trying\n/gm, '')).toMatch(pattern);
+      expect(removeSlowNotices(await account.shell(command))).toMatch(pattern);
   });
 
   test.concurrent('connects services through a proxy that admits no other host', async () => {
