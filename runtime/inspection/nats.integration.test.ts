@@ -4,6 +4,7 @@
 import { connect } from 'nats';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Lifecycle } from '#actors/core/lifecycle.ts';
+import { FakeClock } from '#actors/testing/fake-clock.ts';
 import type { InspectionEvent } from '#protocol/cluster/inspection-api.ts';
 import { decode, pack } from '#protocol/core/codec.ts';
 import type { Role } from '#protocol/nats/subjects.ts';
@@ -51,7 +52,9 @@ async function processOf(role: Exclude<Role, 'client'>) {
     process: `${role}-1`,
   });
   closing.push(() => inspection.end());
-  const door = (id: string) => new Lifecycle(doorMachine, { id, clock: systemClock, inspection });
+  // With a running clock, a door would close itself before a slow test has seen it open.
+  const clock = new FakeClock();
+  const door = (id: string) => new Lifecycle(doorMachine, { id, clock, inspection });
   return { inspection, door };
 }
 
