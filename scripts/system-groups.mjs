@@ -59,3 +59,30 @@ const WAITING_FILES = [
 export function isMostlyWaiting(file) {
   return WAITING_FILES.some((prefix) => file.startsWith(prefix));
 }
+
+/**
+ * The whole tier must end within an hour on two cores, so it leaves out these long tests. Their group,
+ * their path and `npm test -- long` run them. Each names the nearest test that the whole tier keeps.
+ */
+export const LONG_ONLY_FILES = {
+  'bench/peers': 'bench/scheduler/new-leader/measure',
+  'tests/chaos/ordinary-account': 'tests/chaos/chaos',
+  'tests/client/alike/alike': 'tests/python/module',
+  'tests/existing-nats/orders': 'tests/existing-nats/deployments',
+  'tests/existing-nats/second-cluster': 'tests/existing-nats/deployments',
+  'tests/hosts/hosts': 'tests/hosts/lab/drill/drill',
+  'tests/hosts/lab/guides': 'tests/cluster/guides',
+  'tests/hosts/lab/production/tutorial': 'tests/hosts/lab/ingress',
+  'tests/hosts/lab/python/notebook': 'tests/python/module',
+  'tests/hosts/lab/trust': 'tests/trust/accounts',
+  'tests/operations/secrets': 'tests/cluster/secrets',
+  'tests/operations/upgrade/logins': 'tests/operations/upgrade/drill',
+  'tests/services/images/compose/compose': 'tests/services/images/engines/engines',
+  'tests/services/stack/stop': 'tests/services/stack/restart',
+  'tests/workloads/spark/differential/everyday': 'tests/workloads/spark/shuffle',
+  'tests/workloads/training/drill': 'tests/workloads/training/own-job',
+};
+
+export function isLongOnly(file) {
+  return Object.hasOwn(LONG_ONLY_FILES, file.replace(/\.system\.test\.ts$/, ''));
+}

@@ -9,6 +9,8 @@ import { killLeftoverProcesses, runMarker } from './leftover-processes.mjs';
 const SLOWEST_FILES_SHOWN = 10;
 const [FAILURE_START_CHARACTERS, FAILURE_END_CHARACTERS] = [400, 1_000];
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
+/** The running steps that have a session of their own. */
+const sessionLeaders = new Set();
 
 const environment = {
   ...process.env,
@@ -64,12 +66,12 @@ export class TestRun {
     return files.filter((file) => !skipped.some((each) => each.file === file));
   }
 
-  /** Runs Vitest and counts its tests. With `isBackground` it gets only otherwise idle cpu time. */
-  async vitest(title, args, { isBackground = false } = {}) {
+  /** Runs Vitest and counts its tests. With `sessionNice` it gets a session of that priority. */
+  async vitest(title, args, { sessionNice } = {}) {
     const path = join(this.#reports, `${title.replace(/\W+/g, '-')}.json`);
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${path}`];
     const command = ['vitest', 'run', ...args, ...reporters];
-    const succeeded = await this.#spawn(title, command, isBackground);
+    const succeeded = await this.#spawn(title, command, sessionNice);
     const report = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : {};
     this.#totals.passed += report.numPassedTests ?? 0;
     this.#totals.skipped += report.numPendingTests ?? 0;
@@ -88,6 +90,13 @@ export class TestRun {
           this.#skips.push(`Skipped, run the command as root: ${file}: ${fullName}`);
       }
     }
+  }
+
+  /** Lists in the summary the test files that only the long form runs. */
+  noteLongOnly(files) {
+    if (files.length === 0) return;
+    this.#skips.push('Not run; name their paths, or use "npm test -- long":');
+    this.#skips.push(...files.map((file) => `  ${file}`));
   }
 
   /** Prints the summary, whose last line is "N passed, N failed". Resolves with the exit code. */
@@ -126,14 +135,19 @@ export class TestRun {
     }
   }
 
-  async #spawn(title, [program, ...args], isBackground = false) {
+  async #spawn(title, [program, ...args], sessionNice) {
     console.log(`\n── ${title}`);
     const stage = { title, startedMs: Date.now() };
     this.#stages.push(stage);
     const cpuBefore = readCpuTimes();
-    const options = { cwd: root, stdio: 'inherit', env: this.#environment, detached: isBackground };
+    const detached = sessionNice !== undefined;
+    const options = { cwd: root, stdio: 'inherit', env: this.#environment, detached };
     const child = spawn(program, args, options);
-    if (isBackground) child.once('spawn', () => moveToBackground(child));
+    if (detached)
+      child.once('spawn', () => {
+        setSessionNice(child, sessionNice);
+        forwardStopSignals(child);
+      });
     const status = await new Promise((resolve) => {
       child.on('error', (error) => {
         console.log(error.message);
@@ -162,27 +176,35 @@ function abbreviate(failure = '') {
 }
 
 /**
- * Gives the lowest cpu priority to a child that leads its own session. Linux divides cpu time among
- * sessions first ("autogroup" in sched(7)), and each server of a test cluster has its own session.
- * The child's nice value alone would therefore not make it yield to them.
+ * Sets the cpu priority of a child that leads its own session. Linux divides cpu time among sessions
+ * first ("autogroup" in sched(7)), and each server of a test cluster has its own session. The child's
+ * nice value alone would therefore not count against them.
  */
-function moveToBackground(child) {
-  const lowest = constants.priority.PRIORITY_LOW;
-  setPriority(child.pid, lowest);
+function setSessionNice(child, nice) {
+  // Servers inherit this value, and must not start with a raised priority.
+  if (nice > 0) setPriority(child.pid, nice);
   try {
-    writeFileSync(`/proc/${child.pid}/autogroup`, String(lowest));
+    writeFileSync(`/proc/${child.pid}/autogroup`, String(nice));
   } catch {
-    // The kernel has no autogroups, so the nice value is enough.
+    // The kernel has no autogroups, or this account may not raise a priority.
   }
-  // The terminal's signals do not reach another session.
-  const stop = (signal) => {
-    process.kill(-child.pid, signal);
-    process.exit(128 + constants.signals[signal]);
-  };
-  for (const signal of STOP_SIGNALS) process.on(signal, stop);
+}
+
+/** The terminal's signals do not reach another session, so we pass them on. */
+function forwardStopSignals(child) {
+  if (sessionLeaders.size === 0)
+    for (const signal of STOP_SIGNALS) process.on(signal, stopSessions);
+  sessionLeaders.add(child);
   child.once('exit', () => {
-    for (const signal of STOP_SIGNALS) process.off(signal, stop);
+    sessionLeaders.delete(child);
+    if (sessionLeaders.size === 0)
+      for (const signal of STOP_SIGNALS) process.off(signal, stopSessions);
   });
+}
+
+function stopSessions(signal) {
+  for (const { pid } of sessionLeaders) process.kill(-pid, signal);
+  process.exit(128 + constants.signals[signal]);
 }
 
 /** Returns the host's times since boot, summed over its cores. */

@@ -8,7 +8,7 @@ import { availableParallelism } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { ensureInstalled, root } from '../cli/launcher/install.mjs';
 import { programs, runProgram } from './programs.mjs';
-import { getGroup, groupNames, isMostlyWaiting, SLOW_GROUP } from './system-groups.mjs';
+import { getGroup, groupNames, isLongOnly, isMostlyWaiting, SLOW_GROUP } from './system-groups.mjs';
 import { TestRun } from './test-run.mjs';
 
 /** By default Vitest leaves one core free, which is half of a small host. */
@@ -17,6 +17,12 @@ const ALL_CORES = '--maxWorkers=100%';
 const ALL_CORES_AND_ONE = `--maxWorkers=${availableParallelism() + 1}`;
 const HALF_OF_CORES = '--maxWorkers=50%';
 const SERIAL = '--no-file-parallelism';
+const IDLE_CPU_ONLY = { sessionNice: 19 };
+/**
+ * The workers share one session with their commands, browsers and NATS servers. With the cpu weight
+ * of a single server, these would miss their deadlines. This gives them that of three.
+ */
+const BESIDE_CLUSTERS = { sessionNice: -5 };
 const GROUP_OPTION = '--group=';
 const USAGE = `usage: npm test [-- static | quick | integration | slow]
        npm test -- system | long | workloads | guest [--install] [PATH…]
@@ -116,7 +122,8 @@ function runIntegrationTests() {
 }
 
 function runSlowTests(isBackground = false) {
-  return run.vitest('simulation and Paxos', ['--project=slow*', ALL_CORES], { isBackground });
+  const priority = isBackground ? IDLE_CPU_ONLY : {};
+  return run.vitest('simulation and Paxos', ['--project=slow*', ALL_CORES], priority);
 }
 
 async function runSystemTests() {
@@ -127,21 +134,28 @@ async function runSystemTests() {
   const others = files.filter((file) => !chaos.includes(file) && !limits.includes(file));
   // The kernel gives all containers together the cpu share of one server process, so another test's
   // cluster would starve them.
-  await runFiles('tests/chaos', 'system', chaos, SERIAL);
+  await runFiles('tests/chaos', 'system', chaos, [SERIAL]);
   // Files that wait get workers of their own. More workers for all could run too many busy files at once.
   const waiting = others.filter(isMostlyWaiting);
   const busy = others.filter((file) => !isMostlyWaiting(file));
   await Promise.all([
-    runFiles('clusters, clients and components', 'system', busy, ALL_CORES_AND_ONE),
-    runFiles('clusters that mostly wait', 'system', waiting, HALF_OF_CORES),
+    runFiles(
+      'clusters, clients and components',
+      'system',
+      busy,
+      [ALL_CORES_AND_ONE],
+      BESIDE_CLUSTERS,
+    ),
+    runFiles('clusters that mostly wait', 'system', waiting, [HALF_OF_CORES], BESIDE_CLUSTERS),
   ]);
   // These measure cpu limits, so nothing of equal priority runs beside them.
-  await runFiles('tests/limits', 'system', limits, SERIAL);
+  await runFiles('tests/limits', 'system', limits, [SERIAL]);
 }
 
-async function runFiles(title, project, files, ...options) {
+async function runFiles(title, project, files, options = [], priority = {}) {
   // Without a file, Vitest would run the whole project.
-  if (files.length > 0) await run.vitest(title, [`--project=${project}`, ...options, ...files]);
+  if (files.length > 0)
+    await run.vitest(title, [`--project=${project}`, ...options, ...files], priority);
 }
 
 /**
@@ -156,8 +170,12 @@ async function selectRunnableFiles(suffix) {
     console.error(`No *.${suffix}.test.ts begins with ${paths.join(' or ')}.\n\n${USAGE}`);
     process.exit(2);
   }
+  const isWholeTier = name === 'system' && paths.length === 0 && namedGroups.length === 0;
+  const longOnly = isWholeTier ? files.filter(isLongOnly) : [];
+  run.noteLongOnly(longOnly);
   await prepareServers();
-  return run.installPrerequisites(files, {
+  const selected = files.filter((file) => !longOnly.includes(file));
+  return run.installPrerequisites(selected, {
     maySudo: args.includes('--install'),
     command: `npm test -- ${name}`,
   });

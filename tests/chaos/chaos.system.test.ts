@@ -15,7 +15,6 @@ import { runRound } from './runner/round.ts';
 /** Only the long form injects these, because the system tier has a similar fault in the place named. */
 const LONG_FORM_FAULTS = new Set([
   'coord-stopped', // tests/cluster/rolling-restart.system.test.ts
-  'coord-killed', // tests/chaos/ordinary-account.system.test.ts
   'coord-paused', // tests/cluster/pauses.system.test.ts
   'coord-cut-off', // coord-disconnected, coord-deaf and coord-mute
   'master-stopped', // master-killed
