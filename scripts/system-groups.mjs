@@ -62,10 +62,10 @@ export function isMostlyWaiting(file) {
 
 /**
  * The whole tier must end within an hour on two cores, so it leaves out these long tests. Their group,
- * their path and `npm test -- long` run them. Each names the nearest test that the whole tier keeps.
+ * their path and `npm test -- long` run them. Each names a test of the same area that the whole tier
+ * keeps, which covers only a part of it.
  */
 export const LONG_ONLY_FILES = {
-  'bench/peers': 'bench/scheduler/new-leader/measure',
   'tests/chaos/ordinary-account': 'tests/chaos/chaos',
   'tests/client/alike/alike': 'tests/python/module',
   'tests/existing-nats/orders': 'tests/existing-nats/deployments',

@@ -12,7 +12,7 @@ test('the workflow runs every group of the system tests', () => {
   expect(parse(text).jobs.system.strategy.matrix.group).toEqual(groupNames);
 });
 
-test.each(Object.entries(LONG_ONLY_FILES))('the whole tier replaces %s with %s', (...names) => {
+test.each(Object.entries(LONG_ONLY_FILES))('the whole tier omits %s and runs %s', (...names) => {
   const files = names.map((name) => `${name}.system.test.ts`);
   expect(files.filter((file) => !existsSync(new URL(`../${file}`, import.meta.url)))).toEqual([]);
   expect(files.map(isLongOnly)).toEqual([true, false]);

@@ -4,7 +4,6 @@
  * host, so its example is checked against the API schemas: every subject and field that it uses must
  * exist. tests/python/ runs the examples of Python.
  */
-
 import { spawn } from 'node:child_process';
 import {
   chmodSync,

@@ -2,7 +2,6 @@
  * A shell in an empty directory, in which `mesozoo up` takes free ports. All ends with the test.
  * `mesozoo` is this checkout, unless the variable INSTALLATION names another directory.
  */
-
 import { execFile } from 'node:child_process';
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -2,7 +2,6 @@
  * Runs the commands of deploying.md and applications.md on a real cluster, in a copy of examples/services/.
  * Only the two ports differ. In a guide's output, "…" matches any text, and alone any lines.
  */
-
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';

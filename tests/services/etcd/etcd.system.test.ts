@@ -3,7 +3,6 @@
  * namespaces of its own, for port 53, for /etc/resolv.conf, and to have the unpacked etcd on the
  * tasks' PATH. The tests run in order.
  */
-
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

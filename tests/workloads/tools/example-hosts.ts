@@ -2,7 +2,6 @@
  * A cluster of hosts in namespaces, which share a copy of an example. The programs under test
  * listen on fixed ports of all interfaces, and this network has no route to any other.
  */
-
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';

@@ -1,5 +1,4 @@
 /** Runs the same files under Compose and under mesozoo. MESOZOO_TEST_LONG=1 runs all cases. */
-
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';

@@ -1,5 +1,4 @@
 /** What the table of engines promises. MESOZOO_TEST_LONG=1 adds Podman 4, and root's Podman. */
-
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, statSync } from 'node:fs';
