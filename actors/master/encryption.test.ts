@@ -1,18 +1,28 @@
-/** The encryption of variables that were stored before the upgrade was finalized. */
+/** The encryption of variables that were stored in the clear by a release up to 1.4. */
 
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ScheduleView } from '#protocol/tasks/cron-api.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';
+import { RecordCipher } from '../shared/auth/record-cipher.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
+const ENCRYPTED_MARK = ',"isEncrypted":true';
 const env = { TOKEN: 'CANARY' };
 const uris = ['https://ada:CANARY@example.org/a'];
 const fields = { command: 'true', env, uris };
 const shown = { env, uris: ['https://ada:***@example.org/a'] };
 
-test.each(['goes on', 'fails'])('finalizing encrypts all, if the leader %s', (outcome) => {
-  const cluster = new SmallCluster('1.4');
+test('the first leader of this release encrypts all', () => {
+  const cluster = new SmallCluster();
+  const earlierRelease = [
+    vi.spyOn(RecordCipher.prototype, 'encrypt').mockImplementation((record) => record),
+    vi.spyOn(RecordCipher.prototype, 'keyDigest').mockImplementation((digest) => digest),
+  ];
+  const upgrade = () => {
+    for (const spy of earlierRelease) spy.mockRestore();
+  };
+  onTestFinished(upgrade);
   const start = (id: string) => {
     const history = new MemoryHistory((run) => cluster.world.clock.after(1, run));
     return { ...cluster.master(id, { history, retention: { count: 1 } }), history };
@@ -52,15 +62,21 @@ test.each(['goes on', 'fails'])('finalizing encrypts all, if the leader %s', (ou
     cluster.lead(to);
     cluster.follow(to);
   };
-  if (outcome === 'fails') first.kill();
-  cluster.coord.write('set', { path: treePaths.root, data: '1.5' });
-  if (outcome === 'fails') failOver(first, second);
+  first.kill();
+  upgrade();
+  // Release 1.4 has not marked the history as encrypted.
+  for (const [path, { data = [] }] of cluster.coord.nodes) {
+    const text = Buffer.from(data).toString();
+    if (text.includes(ENCRYPTED_MARK))
+      cluster.coord.write('set', { path, data: text.replace(ENCRYPTED_MARK, '') });
+  }
+  cluster.coord.write('set', { path: treePaths.root, data: '1.4' });
+  failOver(first, second);
   cluster.run(30_000);
   expect(listLeaks()).toEqual([]);
 
   const third = start('m3');
   cluster.run(10_000);
-  if (outcome !== 'fails') failOver(first, second);
   failOver(second, third);
   cluster.run(2_000);
   for (const id of [archived, ended, held]) expect(cluster.get(id).request).toMatchObject(shown);

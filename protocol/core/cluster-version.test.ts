@@ -11,7 +11,7 @@ test.each([
   expect(isOlderMinorRelease(one, other)).toBe(expected);
 });
 
-test.each(['1.0.0+f6744b8a', '1.3'])('a peer of release %s is refused', (found) => {
+test.each(['1.0.0+f6744b8a', '1.4'])('a peer of release %s is refused', (found) => {
   expect(() => assertPeerRelease(found, 'host b')).toThrow(
     /host b runs.*stop mesozoo on all hosts/,
   );

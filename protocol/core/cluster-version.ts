@@ -7,9 +7,9 @@
 import { MesozooError } from './errors.ts';
 
 /** The cluster version that this release gives a new cluster, and a finalized one. */
-export const LATEST_CLUSTER_VERSION = '1.5';
+export const LATEST_CLUSTER_VERSION = '1.6';
 /** The previous minor release: no older one may run in a cluster. The data of all releases opens. */
-export const OLDEST_CLUSTER_VERSION = '1.4';
+export const OLDEST_CLUSTER_VERSION = '1.5';
 
 export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
 

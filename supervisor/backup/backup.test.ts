@@ -214,9 +214,9 @@ test('a recovery asks first, and fences the old disks', async () => {
 });
 
 test('a recovery does not finalize an upgrade', async () => {
-  data.write('cluster.json', { ...data.readCluster(), version: '1.4.0' });
+  data.write('cluster.json', { ...data.readCluster(), version: '1.5.0' });
   await recoverQuorum(data, async () => true);
-  expect(data.readCluster()!.version).toBe('1.4.0');
+  expect(data.readCluster()!.version).toBe('1.5.0');
 });
 
 test('the highest ballot wins an undecided slot, and a gap is reported', async () => {

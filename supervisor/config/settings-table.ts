@@ -23,7 +23,7 @@ export interface Setting {
    * The previous release refuses a setting that it does not know, and would not start after a
    * rollback. So a newer one is kept out of its `settings.json` and out of a handover (settings.ts).
    */
-  readonly since?: '1.4' | '1.5';
+  readonly since?: '1.4' | '1.5' | '1.6';
   /** The value is saved as an absolute path, because a later start has another working directory. */
   readonly isPath?: true;
   /** The value is not repeated in an error, because a wrong one may contain a password. */

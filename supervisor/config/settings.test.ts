@@ -37,6 +37,17 @@ test('the settings in the second file of release 1.4 apply, and move at the next
   expect(readSettingsFile(data)).toEqual({ masters: 1, znodeDataMib: 64 });
 });
 
+test('the settings in the second file of release 1.5 apply, and move at the next change', () => {
+  data.write('cluster.json', { ...createClusterRecord([1]), version: '1.5.0' });
+  data.write(SETTINGS_FILE, { masters: 1 });
+  data.write('settings-1.5.json', { 'zookeeper-accounts': 'kafka' });
+  const settings = readSettingsFile(data)!;
+  expect(settings).toEqual({ masters: 1, zookeeperAccounts: 'kafka' });
+  writeSettingsFile(data, settings);
+  expect(data.read(SETTINGS_FILE)).toEqual({ masters: 1, 'zookeeper-accounts': 'kafka' });
+  expect(data.read('settings-1.5.json')).toBeUndefined();
+});
+
 test('the old spellings that release 1.4 has saved are converted', () => {
   data.write(SETTINGS_FILE, { agents: 2, anonymous: 'auto', 'container-mounts': '/srv' });
   expect(readSettingsFile(data)).toEqual({ agents: 2, anonymous: 'off' });

@@ -19,8 +19,10 @@ import { findSetting, settingRows } from './settings-table.ts';
 export const SETTINGS_FILE = 'settings.json';
 /** Has the settings that this release has added, for as long as a rollback is possible. */
 const NEWER_SETTINGS_FILE = `settings-${LATEST_CLUSTER_VERSION}.json`;
-/** Release 1.4 leaves its own such file behind, until a setting changes. */
-const PREVIOUS_SETTINGS_FILE = 'settings-1.4.json';
+/** Earlier releases leave their own such files behind, until a setting changes. */
+const SPLIT_SETTINGS_FILES = [...new Set(settingRows.flatMap(({ since }) => since ?? []))].map(
+  (since) => `settings-${since}.json`,
+);
 
 /** Only the settings that somebody has written, validated, and with the keys of `UpOptions`. */
 export type Settings = RawOptions;
@@ -34,8 +36,7 @@ export function readSettingsFile(data: DataDirectory): Settings | undefined {
   if (!existsSync(path)) return undefined;
   try {
     const files = [
-      data.read(PREVIOUS_SETTINGS_FILE) ?? {},
-      data.read(NEWER_SETTINGS_FILE) ?? {},
+      ...SPLIT_SETTINGS_FILES.map((name) => data.read(name) ?? {}),
       data.read(SETTINGS_FILE),
     ];
     const entries = files.flatMap((file) =>
@@ -78,8 +79,8 @@ export function writeSettingsFile(data: DataDirectory, settings: Settings): void
   const isSplit = mayRollBack && Object.keys(newer).length > 0;
   write(SETTINGS_FILE, isSplit ? known : settings);
   if (isSplit) write(NEWER_SETTINGS_FILE, newer);
-  else rmSync(data.resolve(NEWER_SETTINGS_FILE), { force: true });
-  rmSync(data.resolve(PREVIOUS_SETTINGS_FILE), { force: true });
+  for (const name of SPLIT_SETTINGS_FILES)
+    if (!isSplit || name !== NEWER_SETTINGS_FILE) rmSync(data.resolve(name), { force: true });
 }
 
 /** Separates the settings that `release` or a later one has added from those known before it. */

@@ -93,25 +93,17 @@ test.each<[string, Situation, object]>([
     { options: { masters: 1 }, hasChanges: false, handover: { orderId: 'a' } },
   ],
   [
-    'a handover with the old spellings that release 1.4 accepted',
-    {
-      handover: {
-        orderId: 'a',
-        timeoutMs: 1,
-        settings: { anonymous: 'auto', containerMounts: '/srv' },
-      },
-    },
-    { options: { anonymous: 'off' }, hasChanges: false },
-  ],
-  [
     'the old variable of a unit',
     { env: { MESOZOO_ANONYMOUS: 'auto' } },
     { options: { anonymous: 'off' } },
   ],
   [
     'a handover with a setting that its record cannot have',
-    { saved: { znodeDataMib: 64 }, handover: { orderId: 'a', timeoutMs: 1, settings: {} } },
-    { options: { znodeDataMib: 64 }, hasChanges: false },
+    {
+      saved: { zookeeperAccounts: 'kafka' },
+      handover: { orderId: 'a', timeoutMs: 1, settings: {} },
+    },
+    { options: { zookeeperAccounts: 'kafka' }, hasChanges: false },
   ],
 ])('the plan for %s', (_, situation, expected) => {
   expect(plan(situation)).toMatchObject(expected);

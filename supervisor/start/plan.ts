@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { upgradeSettings } from '#formats/settings.ts';
+import { OLDEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import {
@@ -68,11 +69,9 @@ function chooseSettings(data: DataDirectory, invocation: Invocation): ChosenSett
   const { rawOptions, handover } = invocation;
   if (handover !== undefined) {
     // The file may have been edited for the next start, so a handover has the settings of the running
-    // children. Release 1.4 hands over none that it or a later one has added: the file supplies them.
-    const settings = {
-      ...upgradeSettings(handover.settings),
-      ...splitSettings(readSettings(data), '1.4').newer,
-    };
+    // children. It lacks those that its sender's release has added: the file supplies them.
+    const { newer } = splitSettings(readSettings(data), OLDEST_CLUSTER_VERSION);
+    const settings = { ...newer, ...handover.settings };
     return { saved: settings, settings, hasChanges: false };
   }
   const saved = readSavedSettings(data);

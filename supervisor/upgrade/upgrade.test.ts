@@ -49,7 +49,7 @@ function createCluster(rollout: object = { state: 'upgraded', target }) {
   });
   const store = {
     read: async () => registry,
-    readClusterVersion: async () => (steps.includes('raise') ? LATEST_CLUSTER_VERSION : '1.4'),
+    readClusterVersion: async () => (steps.includes('raise') ? LATEST_CLUSTER_VERSION : '1.5'),
     raiseClusterVersion: async () => void steps.push('raise'),
     async update(change: (registry: HostRegistry) => HostRegistry) {
       // Twice, as after a lost reply.

@@ -35,10 +35,10 @@ describe('registration', () => {
       world.run(100);
       return readIdentity(world.storage, { cluster: 'mz' }, silentLog);
     };
-    expect(ping('1.5')).toMatchObject({ format: 2, clusterVersion: '1.5', epoch: 10 });
+    expect(ping('1.6')).toMatchObject({ format: 2, clusterVersion: '1.6', epoch: 10 });
     world.lead('m2', 11);
     world.restart();
-    expect(ping('1.4')).toMatchObject({ format: 2, clusterVersion: '1.5', epoch: 11 });
+    expect(ping('1.5')).toMatchObject({ format: 2, clusterVersion: '1.6', epoch: 11 });
     expect(() => ping('1.99')).toThrow('has the cluster version "1.99"');
   });
 

@@ -23,12 +23,13 @@ const COMMITS = {
   '1.2.0': 'a7c812a9c11b1d310d01c214b39867e3253ccb40',
   '1.3.0': '1aafb4e8d77d3941edddac513da5e84c722a642f',
   '1.4.0': '0f09dac482484d93d4e2e51481e2497efdc039c1',
+  '1.5.0': '7b3c06b19cf07298cae5da4b7fe9f88e3b63c2c6',
 };
 export type EarlierRelease = keyof typeof COMMITS;
 /** Oldest first. */
 export const EARLIER_RELEASES = Object.keys(COMMITS) as EarlierRelease[];
 /** The release from which this checkout can be upgraded without a stop. */
-export const PREVIOUS_RELEASE = '1.4.0';
+export const PREVIOUS_RELEASE = '1.5.0';
 
 const root = resolve(import.meta.dirname, '../../..');
 const run = promisify(execFile);

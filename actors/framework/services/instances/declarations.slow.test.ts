@@ -112,7 +112,7 @@ test('a stored version without a container user keeps its account until it sets 
   const path = `${treePaths.serviceVersions}/web-1`;
   const record = JSON.parse(Buffer.from(coord.nodes.get(path)!.data).toString());
   coord.write('set', { path, data: JSON.stringify({ ...record, containerUser: undefined }) });
-  setClusterVersion('1.4');
+  setClusterVersion('1.5');
   expect(getNotes()).toContain('USER is ignored');
   world.deploy(app);
   expect(getNotes()).toContain('runs as the account');
@@ -194,7 +194,7 @@ test('grants that were stored as image-user are read and written under their own
   const roles = [undefined, 'lab', 'mesozoo-route', 'mesozoo-exceed-share'];
   const stored = [{ to: 'ada', right: 'submit' }, ...roles.map(earlier)];
   world.cluster.coord.write('create', { path: treePaths.grants, data: JSON.stringify(stored) });
-  setClusterVersion('1.4');
+  setClusterVersion('1.5');
   expect(applyAsAda()).toMatchObject(refused);
   expect(() => world.call('user.grant', earlier())).toThrow('right');
   expect(() => world.call('user.grant', { ...grant, role: 'lab' })).toThrow('omit the role');
