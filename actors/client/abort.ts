@@ -20,8 +20,8 @@ export function listenForAbort(
   handler: () => void,
 ): { stop(): void } {
   if (signal === undefined) return { stop: () => undefined };
-  const handlers = handlersBySignal.get(signal) ?? new Set();
-  handlersBySignal.set(signal, handlers.add(handler));
+  const handlers = handlersBySignal.getOrInsertComputed(signal, () => new Set());
+  handlers.add(handler);
   signal.addEventListener('abort', callHandlers);
   return {
     stop: () => {

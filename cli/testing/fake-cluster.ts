@@ -145,8 +145,8 @@ export class FakeCluster {
           subscribe: (subject, handler) => {
             const pattern = subject.slice(cluster.length + 1);
             const deliver = (payload: Uint8Array) => handler({ subject, payload });
-            const handlers = this.listeners.get(pattern) ?? new Set();
-            this.listeners.set(pattern, handlers.add(deliver));
+            const handlers = this.listeners.getOrInsertComputed(pattern, () => new Set());
+            handlers.add(deliver);
             return createSubscription(() => handlers.delete(deliver));
           },
         },

@@ -153,8 +153,7 @@ export class Certificates {
 
   private pursue(domain: string): Order {
     const nowMs = performance.now();
-    const order = this.orders.get(domain) ?? this.load(domain, nowMs);
-    this.orders.set(domain, order);
+    const order = this.orders.getOrInsertComputed(domain, () => this.load(domain, nowMs));
     if (nowMs >= order.probeAtMs) void this.advance(domain, order);
     return order;
   }

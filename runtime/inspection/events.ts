@@ -164,12 +164,9 @@ const definitions = new WeakMap<object, string>();
 
 export function serializeDefinition(machine: AnyStateMachine): string {
   const config = machine.config as object;
-  let definition = definitions.get(config);
-  if (definition === undefined) {
-    definition = JSON.stringify(config, (_key, value: unknown) =>
+  return definitions.getOrInsertComputed(config, () =>
+    JSON.stringify(config, (_key, value: unknown) =>
       typeof value === 'function' ? { type: value.name } : value,
-    );
-    definitions.set(config, definition);
-  }
-  return definition;
+    ),
+  );
 }

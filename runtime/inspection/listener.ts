@@ -238,12 +238,11 @@ export class InspectionListener {
   }
 
   private getOrAddProcess(name: string): ProcessState {
-    let process = this.processes.get(name);
-    if (process === undefined) {
-      process = { missed: 0, runId: undefined, actors: new Map() };
-      this.processes.set(name, process);
-    }
-    return process;
+    return this.processes.getOrInsertComputed(name, () => ({
+      missed: 0,
+      runId: undefined,
+      actors: new Map(),
+    }));
   }
 
   private handleDeadProcess(name: string, process: ProcessState): void {

@@ -24,13 +24,12 @@ const sockets = new WeakMap<TcpEnds, Socket>();
  * closed.
  */
 export function getTcpEnds(socket: Socket): TcpEnds {
-  const ends = cache.get(socket) ?? {
+  const ends = cache.getOrInsertComputed(socket, () => ({
     peerAddress: unmapIpv4(socket.remoteAddress ?? ''),
     peerPort: socket.remotePort ?? 0,
     ownAddress: unmapIpv4(socket.localAddress ?? '0.0.0.0'),
     ownPort: socket.localPort ?? 0,
-  };
-  cache.set(socket, ends);
+  }));
   sockets.set(ends, socket);
   return ends;
 }

@@ -25,9 +25,7 @@ export function getMessageType(subject: string, payload: Uint8Array): string {
   const [, area, name] = tokens;
   if (area === 'session') return `session.${tokens.at(-1)}`;
   if (name !== 'to') return `${area}.${name}`;
-  const type = decodedTypes.get(payload) ?? `${area}.${decode(payload).value.type}`;
-  decodedTypes.set(payload, type);
-  return type;
+  return decodedTypes.getOrInsertComputed(payload, () => `${area}.${decode(payload).value.type}`);
 }
 
 function describeOperation({ ended, repeat, result }: Applied): string {

@@ -21,8 +21,7 @@ export class ElementBuffer {
         yield operation;
         yield* this.delayed.get(taskId)?.values() ?? [];
       } else {
-        const writes = this.delayed.get(taskId) ?? new Map<string, ZnodeOperation>();
-        this.delayed.set(taskId, writes);
+        const writes = this.delayed.getOrInsertComputed(taskId, () => new Map());
         if (operation.kind === 'delete') writes.delete(path!);
         else writes.set(path!, operation);
       }

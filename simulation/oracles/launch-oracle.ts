@@ -125,9 +125,7 @@ export class LaunchOracle {
   }
 
   private liveLaunches(agentId: string): Set<KnownLaunch> {
-    const liveLaunches = this.holdersByAgent.get(agentId) ?? new Set();
-    this.holdersByAgent.set(agentId, liveLaunches);
-    return liveLaunches;
+    return this.holdersByAgent.getOrInsertComputed(agentId, () => new Set());
   }
 
   private checkAgent(slot: number, agentId: string): void {

@@ -26,8 +26,7 @@ export class ProcessOracle {
 
   started(process: VirtualProcess): void {
     const { hostname, sandbox } = process;
-    const live = this.live.get(hostname) ?? new Set();
-    this.live.set(hostname, live);
+    const live = this.live.getOrInsertComputed(hostname, () => new Set());
     live.add(process);
     const key = getTaskKey(process);
     const earlier = this.byKey.get(key) ?? [];

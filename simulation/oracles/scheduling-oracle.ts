@@ -125,8 +125,7 @@ export class SchedulingOracle {
     this.failedOn.set(taskId, failedOn);
     if (attempt?.endedAtMs === undefined) return;
     for (const { hostname } of attempt.ranks ?? [attempt]) {
-      const failures = this.failures.get(hostname) ?? new Map<string, number>();
-      this.failures.set(hostname, failures);
+      const failures = this.failures.getOrInsertComputed(hostname, () => new Map());
       if (state !== 'TASK_FINISHED' && failedOn) failures.set(taskId, attempt.stagedAtMs);
       else if (state === 'TASK_FINISHED' && attempt.stagedAtMs >= Math.max(...failures.values()))
         failures.clear();

@@ -111,7 +111,7 @@ export class TaskOracle {
     this.states.set(taskId, data);
     for (const { agentId } of listAllocations(before)) this.byAgent.get(agentId)!.delete(taskId);
     for (const { agentId } of listAllocations(data)) {
-      this.byAgent.set(agentId, (this.byAgent.get(agentId) ?? new Set<string>()).add(taskId));
+      this.byAgent.getOrInsertComputed(agentId, () => new Set()).add(taskId);
       touched.add(agentId);
     }
   }

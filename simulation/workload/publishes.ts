@@ -157,7 +157,7 @@ export class PublishWorkload implements Workload {
       const { actor, connectedAtMs } = this.nodes.find(({ name }) => name === to)!.process;
       const informedAtMs = Math.max(connectedAtMs, announcedAtMs.get(to) ?? 0);
       const heard = { ...publish, informedAtMs, heardAtMs: nowMs };
-      this.heard.set(actor!, (this.heard.get(actor!) ?? new Map()).set(publish, heard));
+      this.heard.getOrInsertComputed(actor!, () => new Map()).set(publish, heard);
     };
   }
 
@@ -261,7 +261,7 @@ export class PublishWorkload implements Workload {
   }
 
   private getRecord(name: string, kind: PublishRecord['kind'], isInvalid: boolean): PublishRecord {
-    const record = this.records.get(name) ?? {
+    return this.records.getOrInsertComputed(name, () => ({
       name,
       kind,
       isInvalid,
@@ -270,9 +270,7 @@ export class PublishWorkload implements Workload {
       answers: new Set(),
       inDoubt: new Set(),
       routeLosses: [],
-    };
-    this.records.set(name, record);
-    return record;
+    }));
   }
 
   /** Harms one master, mostly the leader, and of three masters sometimes its successor too. */

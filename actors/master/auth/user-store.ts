@@ -312,9 +312,9 @@ export class UserStore implements TombstoneTable<string> {
   private getGrants(name: string): readonly Grant[] {
     const record = this.find(name);
     if (record === undefined) return [];
-    const grants = this.grantsByUser.get(name) ?? this.grants.findApplicable(name, record.groups);
-    this.grantsByUser.set(name, grants);
-    return grants;
+    return this.grantsByUser.getOrInsertComputed(name, () =>
+      this.grants.findApplicable(name, record.groups),
+    );
   }
 
   private getLogins(name: string) {

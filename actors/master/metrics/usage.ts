@@ -74,11 +74,7 @@ export function computeUsage({ ledger, offers, agents }: UsageDeps): Sums {
   const sums = new Map<string, Tally>([[ALL, {}]]);
   const names = {} as Partial<Record<Kind, Record<string, string>>>;
   const change = (role: string, kind: Kind, by: Quantities, sign: 1 | -1) => {
-    let sum = sums.get(role);
-    if (sum === undefined) {
-      sum = {};
-      sums.set(role, sum);
-    }
+    const sum = sums.getOrInsertComputed(role, () => ({}));
     names[kind] ??= {};
     const ofKind = names[kind];
     for (const resource in by) {

@@ -257,7 +257,7 @@ export class OfferManager {
       withheld: [],
     };
     this.offers.set(offer.id, offer);
-    this.byAgent.set(offer.agentId, (this.byAgent.get(offer.agentId) ?? new Set()).add(offer));
+    this.byAgent.getOrInsertComputed(offer.agentId, () => new Set()).add(offer);
     framework.offers.add(offer);
     return offer;
   }

@@ -44,11 +44,9 @@ export class LaunchStore {
     this.launches.set(attemptId, launch);
     const { launches, executors } = framework;
     if (executor === undefined) launches.set(info.task_id.value, launch);
-    else
-      executors.set(agentId, (executors.get(agentId) ?? new Map()).set(info.task_id.value, launch));
+    else executors.getOrInsertComputed(agentId, () => new Map()).set(info.task_id.value, launch);
     if (membership !== undefined) {
-      const others = this.members.get(membership.executor) ?? new Set();
-      this.members.set(membership.executor, others.add(launch));
+      this.members.getOrInsertComputed(membership.executor, () => new Set()).add(launch);
     }
     this.unsettle(launch);
   }

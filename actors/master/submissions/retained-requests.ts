@@ -54,8 +54,7 @@ export class RetainedRequests {
 
   add(heard: Omit<Retained, 'heardAtMs'>, heardAtMs: number): Retained {
     const request = Object.assign(heard, { heardAtMs });
-    const copies = this.byDigest.get(request.digest) ?? new Set();
-    this.byDigest.set(request.digest, copies.add(request));
+    this.byDigest.getOrInsertComputed(request.digest, () => new Set()).add(request);
     this.all.add(request);
     this.bytes += countBytes(request);
     return request;

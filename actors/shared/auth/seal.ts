@@ -114,9 +114,7 @@ export class Seal {
     const host = parseJoinedHost(agentId);
     if (host === undefined) return this;
     if (this.hostSeals.size > HOST_SEALS_MAX) this.hostSeals.clear();
-    const seal = this.hostSeals.get(host) ?? new Seal(this.source, host);
-    this.hostSeals.set(host, seal);
-    return seal;
+    return this.hostSeals.getOrInsertComputed(host, () => new Seal(this.source, host));
   }
 
   /**

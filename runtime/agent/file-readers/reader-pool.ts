@@ -85,10 +85,10 @@ export class ReaderPool {
   /** Returns undefined after `close`, so that a retry starts no process while the agent stops. */
   private getReader(user: User | undefined): Reader | undefined {
     if (this.isClosed) return undefined;
-    const reader =
-      this.byUid.get(user?.uid) ?? new Reader(user, () => this.byUid.delete(user?.uid));
-    this.byUid.set(user?.uid, reader);
-    return reader;
+    return this.byUid.getOrInsertComputed(
+      user?.uid,
+      () => new Reader(user, () => this.byUid.delete(user?.uid)),
+    );
   }
 }
 

@@ -49,8 +49,7 @@ export class UserResolver {
       done(cache.user);
       return;
     }
-    const pending = this.pending.get(account) ?? this.lookUp(account);
-    this.pending.set(account, pending);
+    const pending = this.pending.getOrInsertComputed(account, () => this.lookUp(account));
     void pending.then((result) => {
       this.pending.delete(account);
       if (!('failure' in result))

@@ -489,9 +489,7 @@ export class LinuxProcesses implements Processes {
 
   private getProcessTree(started: StartRecord): ProcessTree {
     const key = getIdentityKey(started.identity);
-    const tree = this.trees.get(key) ?? new ProcessTree(started, this.hostContext);
-    this.trees.set(key, tree);
-    return tree;
+    return this.trees.getOrInsertComputed(key, () => new ProcessTree(started, this.hostContext));
   }
 
   protected getSandboxPath(sandbox: string): string {

@@ -52,14 +52,12 @@ export class RevocationChecker {
   }
 
   private getEntry(name: string): CacheEntry {
-    const entry = this.entries.get(name) ?? {
+    return this.entries.getOrInsertComputed(name, () => ({
       login: undefined,
       queriedAtMs: Number.NEGATIVE_INFINITY,
       pending: undefined,
       failedAtMs: Number.NEGATIVE_INFINITY,
-    };
-    this.entries.set(name, entry);
-    return entry;
+    }));
   }
 
   private async refresh(name: string, entry: CacheEntry): Promise<void> {

@@ -40,15 +40,14 @@ export class ConsensusChecker implements TrafficListener {
     if (!this.listedDisks.has(disk))
       this.report(`${sender.name} sent "${type}" from disk ${disk}, which was never admitted`);
     if (type !== 'accepted') return;
-    const votes = this.votes.get(disk) ?? new Map<Slot, Ballot>();
-    this.votes.set(disk, votes);
+    const votes = this.votes.getOrInsertComputed(disk, () => new Map());
     for (const slot of message.slots) if (!votes.has(slot)) votes.set(slot, ballot);
   }
 
   received(_: CoordNode, message: CoordMessage): void {
     if (message.type !== 'promise') return;
     const { ballot, disk } = message;
-    this.promises.set(ballot, (this.promises.get(ballot) ?? new Set<DiskId>()).add(disk));
+    this.promises.getOrInsertComputed(ballot, () => new Set()).add(disk);
   }
 
   private checkProposal({ ballot, slot, value }: Accept): void {

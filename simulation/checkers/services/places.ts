@@ -69,8 +69,7 @@ export class PlacesChecker {
     const { oracle, violations, queuedMsMax } = this.deps;
     for (const [taskId, task] of oracle.tasks) {
       if (task.service !== service || task.state !== 'TASK_QUEUED') continue;
-      const sinceMs = this.queuedSinceMs.get(taskId) ?? nowMs;
-      this.queuedSinceMs.set(taskId, sinceMs);
+      const sinceMs = this.queuedSinceMs.getOrInsertComputed(taskId, () => nowMs);
       if (nowMs - sinceMs > queuedMsMax)
         violations.report(
           'instance-before-batch',

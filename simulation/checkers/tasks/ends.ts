@@ -53,7 +53,7 @@ export class EndChecker {
       const first = this.successors.get(previous) ?? end;
       if (first !== end) this.report(`${previous} was followed by ${first}, and now by ${end}`);
       this.successors.set(previous, first);
-      this.delivered.set(taskId, (this.delivered.get(taskId) ?? new Set<string>()).add(position));
+      this.delivered.getOrInsertComputed(taskId, () => new Set()).add(position);
       previous = position;
     }
   }

@@ -323,8 +323,7 @@ export class ReplayScheduler {
 
   private enqueueAsk(app: App, priority: number, ask: Ask): void {
     const key = `${app.name}/${priority}`;
-    const waiting = this.waiting.get(key) ?? { size: ask, ids: new Set() };
-    this.waiting.set(key, waiting);
+    const waiting = this.waiting.getOrInsertComputed(key, () => ({ size: ask, ids: new Set() }));
     const { mem, cpus, disk, gpus } = this.toResources(ask);
     while (waiting.ids.size < ask.count) {
       const requestId = `${key}/${++this.requests}` as RequestId;

@@ -10,9 +10,7 @@ const authorities = new WeakMap<Secrets, CertificateAuthority>();
 export function loadAuthority(secrets: Secrets): CertificateAuthority {
   const { current, accepted } = getKeyring(secrets);
   const others = accepted.filter((secret) => secret !== current);
-  const authority = authorities.get(secrets) ?? new CertificateAuthority(current, others);
-  authorities.set(secrets, authority);
-  return authority;
+  return authorities.getOrInsertComputed(secrets, () => new CertificateAuthority(current, others));
 }
 
 export async function buildTrustBundles(authority: CertificateAuthority): Promise<TrustBundles> {

@@ -178,11 +178,7 @@ class Explorer {
     const historyId = this.histories.id(historyKey(history), () => history);
     let key = 0;
     for (const local of locals) key = key * this.model.localsMax + local;
-    let histories = this.known.get(key);
-    if (histories === undefined) {
-      histories = new Set();
-      this.known.set(key, histories);
-    }
+    const histories = this.known.getOrInsertComputed(key, () => new Set());
     if (histories.has(historyId)) return;
     histories.add(historyId);
     if (history.decided.length > 0) this.decidedWorlds++;

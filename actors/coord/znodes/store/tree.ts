@@ -271,8 +271,7 @@ export class Tree {
     if (node.container || node.ttlMs > 0) this.expiring.add(number, node);
     if (owner === '') return;
     this.totalEphemeralCount += 1;
-    const owned = this.ephemerals.get(owner) ?? new SegmentedMap();
-    this.ephemerals.set(owner, owned);
+    const owned = this.ephemerals.getOrInsertComputed(owner, () => new SegmentedMap());
     owned.add(number, node);
   }
 

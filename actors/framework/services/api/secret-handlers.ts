@@ -146,7 +146,7 @@ function groupUsers(deps: HandlerDeps): Map<string, Set<string>> {
   const users = new Map<string, Set<string>>();
   for (const { label, request } of listUsers(deps))
     for (const { name } of request.namedSecrets ?? [])
-      users.set(name, (users.get(name) ?? new Set<string>()).add(label));
+      users.getOrInsertComputed(name, () => new Set()).add(label);
   return users;
 }
 

@@ -156,7 +156,7 @@ function groupByParent(paths: Iterable<string>): Map<string, Set<string>> {
   for (const leaf of paths)
     for (let path = leaf; path !== '/'; path = parentPath(path)) {
       const parent = parentPath(path);
-      byParent.set(parent, (byParent.get(parent) ?? new Set<string>()).add(path));
+      byParent.getOrInsertComputed(parent, () => new Set()).add(path);
     }
   return byParent;
 }

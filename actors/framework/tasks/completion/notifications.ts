@@ -81,8 +81,7 @@ export class NotificationController {
     // A requeued task can end twice in one millisecond. Both ends then share a sender and its pin.
     if (!this.pending.has(taskId)) task.pins += 1;
     this.pending.set(taskId, task);
-    const submissions = this.unsubmitted.get(task.owner) ?? new Map<TaskId, Submission>();
-    this.unsubmitted.set(task.owner, submissions);
+    const submissions = this.unsubmitted.getOrInsertComputed(task.owner, () => new Map());
     submissions.set(taskId, {
       owner: task.owner,
       usesReserve: true,

@@ -91,7 +91,7 @@ export class WaitRegistry {
     this.waitCounts.add(caller.name, 1);
     this.awaitedCounts.add(caller.name, tasks.size);
     for (const { taskId } of pending) {
-      this.byTask.set(taskId, (this.byTask.get(taskId) ?? new Set()).add(wait));
+      this.byTask.getOrInsertComputed(taskId, () => new Set()).add(wait);
       if (this.taskStore.findIfReadable(taskId as TaskId) === undefined) this.uncreated.add(taskId);
     }
   }

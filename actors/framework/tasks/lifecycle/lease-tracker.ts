@@ -74,7 +74,7 @@ export class LeaseTracker {
     if (lease.taskId !== undefined)
       task.holderRestarts ??= this.deps.taskStore.get(lease.taskId as TaskId)?.restarts ?? 0;
     const [index, id] = this.locate(lease);
-    index.set(id, (index.get(id) ?? new Set<Task>()).add(task));
+    index.getOrInsertComputed(id, () => new Set()).add(task);
     this.markIfEnded([task]);
   }
 

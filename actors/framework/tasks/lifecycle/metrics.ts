@@ -208,19 +208,14 @@ export class MetricsCollector {
   }
 
   private getQueue(task: Task): QueueCounts {
-    let queue = this.queues.get(task.request.queue);
-    if (queue === undefined) {
-      queue = {
-        tasks: 0,
-        allocatedCpus: 0,
-        allocatedMem: 0,
-        waiting: 0,
-        running: 0,
-        outcomes: {},
-      };
-      this.queues.set(task.request.queue, queue);
-    }
-    return queue;
+    return this.queues.getOrInsertComputed(task.request.queue, () => ({
+      tasks: 0,
+      allocatedCpus: 0,
+      allocatedMem: 0,
+      waiting: 0,
+      running: 0,
+      outcomes: {},
+    }));
   }
 }
 

@@ -161,7 +161,7 @@ function* subtract(
   if (rows.length === 0) return [];
   const byNumber = new Map<number, Map<string, Columns>>();
   for (const row of rows)
-    byNumber.set(row.number, (byNumber.get(row.number) ?? new Map()).set(row.id, row));
+    byNumber.getOrInsertComputed(row.number, () => new Map()).set(row.id, row);
   for (const list of lists)
     yield* forEachInSteps(list, ({ number, id }) => byNumber.get(number)?.delete(id));
   return [...byNumber.values()].flatMap((byId) => [...byId.values()]);

@@ -36,8 +36,7 @@ export class LeaderDispatcher {
       return;
     }
     const caller = users.authenticate(request.owner, describeOrigin(request));
-    const handler = this.groups.get(group) ?? group.open(this.context);
-    this.groups.set(group, handler);
+    const handler = this.groups.getOrInsertComputed(group, () => group.open(this.context));
     this.unanswered.add(reply);
     handleOrReject((...args) => handler.handle(...args, caller), request, this.afterCommit(reply));
   }

@@ -130,12 +130,10 @@ export class RateLimiter {
   }
 
   private getBucket(framework: Framework): TokenBucket {
-    let bucket = this.frameworkBuckets.get(framework);
-    if (bucket === undefined) {
-      bucket = new TokenBucket(this.clock, limits.callsPerSecond);
-      this.frameworkBuckets.set(framework, bucket);
-    }
-    return bucket;
+    return this.frameworkBuckets.getOrInsertComputed(
+      framework,
+      () => new TokenBucket(this.clock, limits.callsPerSecond),
+    );
   }
 }
 

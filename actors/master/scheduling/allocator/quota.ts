@@ -308,8 +308,7 @@ export class QuotaEnforcer {
   /** Skips the group until `unblock` is called for the role. */
   block(group: RequestGroup, role: Role): void {
     group.blockedBy = role;
-    const groups = this.blocked.get(role) ?? new Set();
-    this.blocked.set(role, groups.add(group));
+    this.blocked.getOrInsertComputed(role, () => new Set()).add(group);
   }
 
   /** Call when the group has become empty. */

@@ -135,7 +135,7 @@ export class FairShare implements UsageContext {
     if (known !== undefined) return known;
     if (++this.addedSincePruning > IDLE_USERS_MAX) this.prune();
     const usage = new UserUsage(role, user, this);
-    this.byRole.set(role, (this.byRole.get(role) ?? new Map()).set(user, usage));
+    this.byRole.getOrInsertComputed(role, () => new Map()).set(user, usage);
     return usage;
   }
 

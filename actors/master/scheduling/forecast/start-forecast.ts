@@ -256,7 +256,7 @@ class Simulation {
   }
 
   private getOpenings(key: string, requestClass: EquivalenceClass): Heap<Opening> {
-    return getOrInsert(this.openings, key, () => {
+    return this.openings.getOrInsertComputed(key, () => {
       const openings = new Heap<Opening>((a, b) => a.fromMs < b.fromMs);
       for (const pool of this.listPools(requestClass)) openings.push({ pool, fromMs: this.nowMs });
       return openings;
@@ -264,8 +264,7 @@ class Simulation {
   }
 
   private getAvailability(pool: ResourcePool): Availability {
-    return getOrInsert(
-      this.availabilities,
+    return this.availabilities.getOrInsertComputed(
       pool,
       () => new Availability(pool, this.nowMs, this.getEndMs, this.chargeSteps),
     );
@@ -284,13 +283,4 @@ function getNeeded(requestClass: EquivalenceClass, pool: ResourcePool, ranks: nu
   if (!requestClass.isExclusive) return needed;
   const { cpus, mem } = toQuantities(pool.agent!.total);
   return { ...needed, cpus: Math.max(cpus, needed.cpus), mem: Math.max(mem, needed.mem) };
-}
-
-function getOrInsert<Key, Value>(map: Map<Key, Value>, key: Key, create: () => Value): Value {
-  let value = map.get(key);
-  if (value === undefined) {
-    value = create();
-    map.set(key, value);
-  }
-  return value;
 }

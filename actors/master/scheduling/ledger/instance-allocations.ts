@@ -21,7 +21,7 @@ export class InstanceAllocations {
   add(allocation: Allocation): void {
     const { pool } = allocation;
     (allocation as MutableAllocation).isInstance = true;
-    this.byPool.set(pool, (this.byPool.get(pool) ?? new Set()).add(allocation));
+    this.byPool.getOrInsertComputed(pool, () => new Set()).add(allocation);
     this.changes += 1;
   }
 

@@ -279,21 +279,16 @@ export abstract class ResourcePools {
 
   protected getOrCreatePool(agentId: AgentId, reservation?: Reservation): MutablePool {
     const key = reservation === undefined ? agentId : getReservedPoolKey(agentId, reservation);
-    let pool = this.pools.get(key);
-    if (pool === undefined) {
-      pool = {
-        agentId,
-        reservation,
-        agent: undefined,
-        lastKnown: undefined,
-        allocated: NOTHING,
-        free: NOTHING,
-        attempts: 0,
-        allocations: new Set(),
-      };
-      this.pools.set(key, pool);
-    }
-    return pool;
+    return this.pools.getOrInsertComputed(key, () => ({
+      agentId,
+      reservation,
+      agent: undefined,
+      lastKnown: undefined,
+      allocated: NOTHING,
+      free: NOTHING,
+      attempts: 0,
+      allocations: new Set(),
+    }));
   }
 
   protected updateFree(pool: MutablePool): void {

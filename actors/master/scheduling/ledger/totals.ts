@@ -108,8 +108,7 @@ export class AllocationTotals {
   countKind({ kind: group, pool }: Pick<Allocation, 'kind' | 'pool'>, change: number): void {
     if (group === undefined) return;
     const kind = omitGroup(group);
-    const spread = this.kinds.get(kind) ?? new MutableSpread();
-    this.kinds.set(kind, spread);
+    const spread = this.kinds.getOrInsertComputed(kind, () => new MutableSpread());
     spread.changes += 1;
     if (group !== kind) {
       spread.groups ??= new Map();

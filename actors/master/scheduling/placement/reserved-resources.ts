@@ -18,7 +18,7 @@ export class ReservedPoolIndex {
     const { role } = pool.reservation!;
     // Named volumes that users have created are never offered.
     if (role === DEFAULT_ROLE) return;
-    this.byRole.set(role, (this.byRole.get(role) ?? new Set()).add(pool));
+    this.byRole.getOrInsertComputed(role, () => new Set()).add(pool);
   }
 
   remove(pool: ResourcePool): void {

@@ -125,11 +125,10 @@ export class QueueSorter<Queue extends SortableQueue> {
     allocated: AllocationTotal,
     parent: Branch<Queue>,
   ): Branch<Queue> {
-    let branch = this.branches.get(allocated);
-    if (branch === undefined) {
-      branch = new Branch(this.policy, role, allocated, parent);
-      this.branches.set(allocated, branch);
-    }
+    const branch = this.branches.getOrInsertComputed(
+      allocated,
+      () => new Branch(this.policy, role, allocated, parent),
+    );
     if (!branch.isInParent) branch.enter();
     return branch;
   }

@@ -409,12 +409,7 @@ export class PreemptionPlan {
   }
 
   private getMutableAllocated(role: Role): Tally {
-    let allocated = this.allocated.get(role);
-    if (allocated === undefined) {
-      allocated = { ...role.allocated.quantities };
-      this.allocated.set(role, allocated);
-    }
-    return allocated;
+    return this.allocated.getOrInsertComputed(role, () => ({ ...role.allocated.quantities }));
   }
 
   /** Negative if the pool is overcommitted. */

@@ -103,18 +103,13 @@ export class Role {
   }
 
   account(frameworkId: FrameworkId): Account {
-    let account = this.accounts.get(frameworkId);
-    if (account === undefined) {
-      account = {
-        order: 0,
-        frameworkId,
-        role: this,
-        allocated: new AllocationTotal(),
-        refCount: 0,
-      };
-      this.accounts.set(frameworkId, account);
-    }
-    return account;
+    return this.accounts.getOrInsertComputed(frameworkId, () => ({
+      order: 0,
+      frameworkId,
+      role: this,
+      allocated: new AllocationTotal(),
+      refCount: 0,
+    }));
   }
 
   get hasDefaults(): boolean {

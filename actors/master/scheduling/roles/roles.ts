@@ -149,22 +149,14 @@ export class Roles {
    * proportionally.
    */
   getGuarantee(role: Role): Quantities {
-    let guarantee = this.guarantees.get(role);
-    if (guarantee === undefined) {
-      guarantee = this.computeGuarantee(role);
-      this.guarantees.set(role, guarantee);
-    }
-    return guarantee;
+    return this.guarantees.getOrInsertComputed(role, () => this.computeGuarantee(role));
   }
 
   /** Returns the role's guarantee as a dominant share of the cluster. */
   getGuaranteeShare(role: Role): number {
-    let size = this.sizes.get(role);
-    if (size === undefined) {
-      size = dominantShare(this.getGuarantee(role), this.clusterTotal);
-      this.sizes.set(role, size);
-    }
-    return size;
+    return this.sizes.getOrInsertComputed(role, () =>
+      dominantShare(this.getGuarantee(role), this.clusterTotal),
+    );
   }
 
   private computeGuarantee(role: Role): Quantities {

@@ -89,8 +89,7 @@ export function* groupSessions({ sessions }: ServerReport): Generator<string, Se
   const byExpiry = new Map<number, bigint[]>();
   const owners: SessionReport[] = [];
   for (const session of sessions) {
-    const group = byExpiry.get(session.expiresAtMs) ?? [];
-    byExpiry.set(session.expiresAtMs, group);
+    const group = byExpiry.getOrInsert(session.expiresAtMs, []);
     group.push(session.sessionId);
     if (session.ephemeralCount > 0) owners.push(session);
     yield '';
