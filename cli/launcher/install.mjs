@@ -23,9 +23,9 @@ const { tmpdir } = require('node:os');
 const { join, resolve } = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { fileURLToPath } = require('node:url');
+const { NODE_MAJOR } = require('./require-node.cjs');
 
 export const root = resolve(fileURLToPath(import.meta.url), '../../..');
-export const NODE_MAJOR = 26;
 const LOCK_RETRY_MS = 200;
 const modules = join(root, 'node_modules');
 /** True in an installed package: npm does not pack the lock file. */

@@ -92,14 +92,11 @@ test('a command uses its own code cache, until one of its own sources changes', 
   expect(run(`${home}/cli/slurm/bin/squeue`)).toBe('sources');
 });
 
-test('an older Node is refused, unless an upgrade has linked the release to it', () => {
-  const home = createClone();
-  rmSync(join(home, 'package-lock.json'));
-  writeFileSync(join(home, 'cli/launcher/run-cli.cjs'), 'console.log("started")');
+test.each(['mesozoo.mjs', 'run-cli.cjs', 'run-server.cjs'])('%s refuses an older Node', (file) => {
   const older =
-    'data:text/javascript,Object.defineProperty(process.versions,"node",{value:"24.1.0"})';
-  const start = () => run(process.execPath, '--import', older, `${home}/cli/launcher/mesozoo.mjs`);
-  expect(start()).toBe('started');
-  rmSync(join(home, 'node_modules/node/bin/node'));
-  expect(start).toThrow(/needs Node 26 or later, but .* is 24\.1\.0/);
+    'data:text/javascript,Object.defineProperty(process.versions,"node",{value:"25.9.0"})';
+  const start = () =>
+    run(process.execPath, '--import', older, `${createClone()}/cli/launcher/${file}`);
+  // A supervisor that tests a release reports only a line of this form.
+  expect(start).toThrow(/^Error: .* needs Node 26 or later, but .* is 25\.9\.0\. Install/m);
 });

@@ -4,21 +4,14 @@
  * `mesozoo run FILE ARGUMENTS` runs another TypeScript file in the same way.
  */
 import { createRequire } from 'node:module';
-import { compileCache, ensureInstalled, isPackage, NODE_MAJOR, root } from './install.mjs';
+import { compileCache, ensureInstalled, isPackage, root } from './install.mjs';
 
 // install.mjs says why these are not imported.
 const require = createRequire(import.meta.url);
 const { spawn } = require('node:child_process');
-const { existsSync, realpathSync } = require('node:fs');
+const { existsSync } = require('node:fs');
 const { join, relative, resolve } = require('node:path');
 const { pathToFileURL } = require('node:url');
-
-if (Number.parseInt(process.versions.node, 10) < NODE_MAJOR && !runsOnOwnNode()) {
-  console.error(
-    `mesozoo needs Node ${NODE_MAJOR} or later, but ${process.execPath} is ${process.versions.node}. Install it from https://nodejs.org.`,
-  );
-  process.exit(1);
-}
 
 const argv = process.argv.slice(2);
 // Benchmarks and test campaigns import development dependencies.
@@ -27,12 +20,6 @@ const node = await ensureInstalled({ dev });
 
 if (argv[0] === 'run') runFile(argv[1], argv.slice(2));
 else require(join(root, 'cli/launcher/run-cli.cjs'));
-
-/** `mesozoo upgrade` links a new release to the Node of the running one, which may be 24. */
-function runsOnOwnNode() {
-  const own = join(root, 'node_modules/node/bin/node');
-  return existsSync(own) && realpathSync(own) === process.execPath;
-}
 
 function runFile(file, args) {
   // Without the hooks, only the files of a clone can import `mesozoo/…`.

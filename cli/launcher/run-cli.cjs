@@ -1,4 +1,5 @@
 /** Runs the command line from its bundle (bundle-loader.cjs). */
+require('./require-node.cjs');
 const { join } = require('node:path');
 const { runCommand, runProgram } = require('./bundle-loader.cjs');
 

@@ -40,9 +40,6 @@ export function countBuffersWithHeap(): void {
  * is answered (docs/design/storage.md#the-write-path). The same holds for the requests of a proxy.
  */
 export function tuneForShortLivedObjects(): void {
-  // On Node 24, which an upgraded cluster keeps, dead buffers would otherwise trigger major GCs.
-  // Later versions lack the flag, and would print an error.
-  if (process.versions.node.startsWith('24.')) setFlag('--scavenger-max-new-space-capacity-mb=4');
   // Otherwise one scavenge that finds in-flight writes alive makes V8 allocate all later writes in
   // the old generation.
   setFlag('--no-allocation-site-pretenuring');

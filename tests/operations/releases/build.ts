@@ -50,7 +50,10 @@ export async function buildEarlierRelease(release: EarlierRelease): Promise<Buil
     const partial = mkdtempSync(`${cached}.partial-`);
     try {
       renameSync(await pack(release, partial), join(partial, 'package.tgz'));
-      await install(partial, await ensureNode24());
+      await install(
+        partial,
+        release === PREVIOUS_RELEASE ? process.execPath : await ensureNode24(),
+      );
       // Another test may have built it meanwhile.
       if (!existsSync(cached)) renameSync(partial, cached);
     } finally {
