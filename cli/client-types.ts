@@ -60,6 +60,11 @@ export interface OutputChunk {
   readonly data: Uint8Array;
   /** Set, with empty `data`, in place of output that the agent has already discarded. */
   readonly droppedBytes?: number;
+  /**
+   * Set, with empty `data`, when the task has started again: the number of the attempt whose output
+   * follows. Each stream gets one such chunk.
+   */
+  readonly newAttempt?: number;
 }
 
 /**
@@ -82,7 +87,7 @@ export interface Client {
   output(task: TaskReference, options?: OutputOptions): Promise<string>;
   /**
    * Yields the output of both streams, or of one, from its start until the task has ended. It then
-   * fails with NO_OUTPUT if a part was gone.
+   * fails with NO_OUTPUT if a part was gone. A chunk with `newAttempt` separates two attempts.
    */
   follow(task: TaskReference, options?: OutputOptions): AsyncIterable<OutputChunk>;
   /**

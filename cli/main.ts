@@ -1,7 +1,7 @@
 /** Entry point of `mesozoo COMMAND`, loaded by the launcher. */
 
 import { isUtf8 } from 'node:buffer';
-import { readFileSync } from 'node:fs';
+import { fstatSync, readFileSync, statSync } from 'node:fs';
 import { raiseAddressTimeout } from '#runtime/basics/address-timeout.ts';
 import { isHostStopping } from '#runtime/basics/host-state.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
@@ -24,6 +24,10 @@ const outputClosed = new Set<() => void>();
 const platform: Platform = {
   stdout: process.stdout,
   stderr: process.stderr,
+  isStdoutDiscarded() {
+    const stdout = fstatSync(process.stdout.fd);
+    return stdout.isCharacterDevice() && stdout.rdev === statSync('/dev/null').rdev;
+  },
   env: process.env,
   workingDirectory: () => getWorkingDirectory(process),
   connect: connectCluster,

@@ -23,6 +23,8 @@ export interface Output {
 export interface Platform {
   readonly stdout: Output;
   readonly stderr: Output;
+  /** Whether stdout is /dev/null. Absent only in a test's fake. */
+  isStdoutDiscarded?(): boolean;
   /** For `readInput`, which bounds it. */
   openStdin(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /** Stdin as a stream; undefined unless it is a pipe, socket or file. */
@@ -125,6 +127,7 @@ export function createContext(platform: Platform, connection: Connection, json: 
     stderr,
     env,
     ...(platform.workingDirectory !== undefined && { workingDirectory: platform.workingDirectory }),
+    isStdoutDiscarded: platform.isStdoutDiscarded,
     openStdin: () => platform.openStdin(),
     piped: platform.piped,
     connect: (address, onProgress, options) => platform.connect(address, onProgress, options),

@@ -138,6 +138,8 @@ export async function readLines(
           hasGap = true;
           onLines(stream, Buffer.from(`mesozoo: ${bytes} bytes were dropped\n`));
         },
+        restarted: ({ attempt }) =>
+          onLines('stderr', Buffer.from(`mesozoo: started again: attempt ${attempt}\n`)),
         missed: (error) => {
           missed = error;
         },

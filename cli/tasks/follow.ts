@@ -5,6 +5,7 @@ import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import type { OutputChunk } from '../client-types.ts';
 import {
   followTask,
   type TaskStreamHandlers,
@@ -64,7 +65,7 @@ export async function readOutput(
   connection: Connection,
   taskId: string,
   options: TaskStreamOptions,
-  emit: (chunk: { stream: 'stdout' | 'stderr'; data: Uint8Array; droppedBytes?: number }) => void,
+  emit: (chunk: OutputChunk) => void,
   waitForReader?: TaskStreamHandlers['waitForReader'],
 ): Promise<void> {
   let missed: MesozooError | undefined;
@@ -75,6 +76,9 @@ export async function readOutput(
     {
       output: (stream, data) => emit({ stream, data }),
       waitForReader,
+      restarted: ({ attempt: newAttempt }) => {
+        for (const stream of options.streams) emit({ stream, data: new Uint8Array(0), newAttempt });
+      },
       dropped: (stream, droppedBytes) => {
         emit({ stream, data: new Uint8Array(0), droppedBytes });
         missed = new MesozooError(

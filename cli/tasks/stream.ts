@@ -12,7 +12,6 @@ import type { Timer } from '#actors/ports/actor.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { type ErrorCode, isTransient, MesozooError } from '#protocol/core/errors.ts';
 import { createSubjects, outputTopic } from '#protocol/nats/subjects.ts';
-import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { AttemptView, OutputChunk, TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
@@ -20,17 +19,27 @@ import { LineSplitter, type Lines } from '../format/line-splitter.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
 import { sanitize } from '../format/sanitize.ts';
 import { DirectOutput, isLong } from './direct-output.ts';
+import { findTail, type OutputRange } from './tail.ts';
 
 export type Stream = 'stdout' | 'stderr';
 
 /** Precedes a line where the output of several tasks is mixed. */
 export const streamMarks = { stdout: '│', stderr: '┆' } as const;
 
+export interface Restart {
+  /** The number of the attempt that has started, from 1. */
+  readonly attempt: number;
+  /** The streams of which the previous attempt has delivered bytes. */
+  readonly earlierStreams: readonly Stream[];
+}
+
 export interface TaskStreamHandlers {
   /** Called for the initial state and for each change. */
   changed?(task: TaskView): void;
   output?(stream: Stream, bytes: Uint8Array): void;
   lines?(stream: Stream, lines: Lines): void;
+  /** Called between the output of two attempts. */
+  restarted?(restart: Restart): void;
   /** Returns a promise if the reader is behind. No output is read until it resolves. */
   waitForReader?(): Promise<void> | undefined;
   /** Called for a gap: the agent has already discarded this many bytes. */
@@ -75,12 +84,8 @@ const FOLLOW_TIMEOUT_MS = 310_000;
 const OUTPUT_TIMEOUT_MS = 30_000;
 /** Output can be read later, but following cannot continue without the task's state. */
 const ONCE = { retryTimeoutMs: 0 };
-const TAIL_BLOCK_BYTES = 16 * 1024;
-/** Bounds the tail of output that has few line breaks. */
-const TAIL_BYTES_PER_LINE = 4096;
 /** Handlers turn lines into strings. Longer ones are freed late, and make the heap grow. */
 const LINES_BYTES = 64 * 1024;
-const NEWLINE = 0x0a;
 
 /** The message for the `dropped` handler. */
 export function formatDroppedOutput(taskNumber: string, stream: Stream, bytes: number): string {
@@ -125,6 +130,18 @@ export function readEndedOutput(
   return new TaskStream(connection, taskId, { streams, untilEnd: false }, handlers).readAll();
 }
 
+/** How far the output of one attempt has been delivered. */
+interface Progress {
+  /** Undefined until an attempt is known. */
+  readonly attemptId?: string;
+  readonly offsets: Record<Stream, number>;
+  readonly delivered: Set<Stream>;
+}
+
+function createProgress(attemptId?: string): Progress {
+  return { attemptId, offsets: { stdout: 0, stderr: 0 }, delivered: new Set() };
+}
+
 class TaskStream {
   private readonly connection: Connection;
   private readonly taskId: string;
@@ -132,10 +149,11 @@ class TaskStream {
   private readonly rank: number;
   private readonly handlers: TaskStreamHandlers;
   private readonly subscriptions: { unsubscribe(): void }[] = [];
-  private readonly offsets: Record<Stream, number> = { stdout: 0, stderr: 0 };
   private readonly lines = new Map<Stream, LineSplitter>();
   private readonly direct: DirectOutput;
-  private attemptId: string | undefined;
+  private current = createProgress();
+  /** The last attempt whose command has started. `current` may be a later launch. */
+  private started: Progress | undefined;
   /** Reads name the attempt, because the task may start again while a slow reader catches up. */
   private attemptNumber: number | undefined;
   /** Streams whose existing output has yet to be skipped (`tail`). */
@@ -178,6 +196,10 @@ class TaskStream {
       );
   }
 
+  private get offsets(): Record<Stream, number> {
+    return this.current.offsets;
+  }
+
   close(): void {
     for (const subscription of this.subscriptions) subscription.unsubscribe();
     this.timer?.cancel();
@@ -194,7 +216,8 @@ class TaskStream {
   async run(): Promise<TaskView> {
     for (let { known } = this.options; ; known = undefined) {
       this.isWakePending = false;
-      const retryTimeoutMs = this.attemptId === undefined ? STATE_TIMEOUT_MS : FOLLOW_TIMEOUT_MS;
+      const retryTimeoutMs =
+        this.attemptNumber === undefined ? STATE_TIMEOUT_MS : FOLLOW_TIMEOUT_MS;
       const task =
         known ??
         (await this.connection.call('task.get', { taskId: this.taskId }, { retryTimeoutMs }));
@@ -238,14 +261,28 @@ class TaskStream {
     }
   }
 
-  /** When the task is retried, the new attempt's output begins at offset 0 again. */
+  /** The output of each attempt begins at offset 0. */
   private trackAttempt(attempt: AttemptView | undefined, number: number): void {
-    const attemptId = (attempt?.ranks?.[this.rank] ?? attempt)?.attemptId;
-    if (attemptId === undefined || attemptId === this.attemptId) return;
-    this.attemptId = attemptId;
+    if (attempt === undefined) return;
+    const { attemptId, startedAtMs, exitCode } = attempt.ranks?.[this.rank] ?? attempt;
     this.attemptNumber = number;
-    this.offsets.stdout = 0;
-    this.offsets.stderr = 0;
+    // An attempt that was given up becomes the last one again if it succeeds before another starts.
+    if (attemptId !== this.current.attemptId)
+      this.current =
+        attemptId === this.started?.attemptId ? this.started : createProgress(attemptId);
+    if (startedAtMs !== undefined || exitCode !== undefined) this.noteStart();
+  }
+
+  /** Reports the current attempt once, unless it is the first that we see running. */
+  private noteStart(): void {
+    const { started: previous, current } = this;
+    this.started = current;
+    if (previous === undefined || previous === current) return;
+    this.flushLines();
+    this.handlers.restarted?.({
+      attempt: this.attemptNumber!,
+      earlierStreams: [...previous.delivered],
+    });
   }
 
   private reportState(task: TaskView): void {
@@ -273,7 +310,11 @@ class TaskStream {
     // The chunk belongs to another attempt than the one we know, or an earlier chunk was lost.
     // Delivering it would break the order, so we drop it and poll now, which reads what is missing.
     // A chunk for which the reader has no room is dropped too, and read later.
-    if (!chunk || chunk.attemptId !== this.attemptId || chunk.offset > this.offsets[stream]) {
+    if (
+      !chunk ||
+      chunk.attemptId !== this.current.attemptId ||
+      chunk.offset > this.offsets[stream]
+    ) {
       this.wakeUp();
       return;
     }
@@ -285,6 +326,8 @@ class TaskStream {
   private deliver(stream: Stream, bytes: Uint8Array, offset: number): void {
     const fresh = bytes.subarray(this.offsets[stream] - offset);
     if (fresh.length === 0) return;
+    this.noteStart();
+    this.current.delivered.add(stream);
     this.offsets[stream] += fresh.length;
     this.handlers.output?.(stream, fresh);
     const splitter = this.lines.get(stream);
@@ -298,30 +341,12 @@ class TaskStream {
 
   /** Rejects while no output can be read. The stream then stays in `skipped` for the next try. */
   private async skipToTail(stream: Stream): Promise<void> {
-    this.offsets[stream] = await this.findTail(stream, this.options.tail!);
+    const read = (offset: number, length: number) => this.read(stream, offset, length);
+    this.offsets[stream] = await findTail(read, this.options.tail!);
     this.skipped.delete(stream);
   }
 
-  /** Returns the byte offset of the stream's last `lines` lines. */
-  private async findTail(stream: Stream, lines: number): Promise<number> {
-    const { size, offset: firstKept } = await this.read(stream, 0, 1);
-    const earliest = Math.max(firstKept, size - lines * TAIL_BYTES_PER_LINE);
-    let remaining = lines;
-    // A line break in the last byte starts no further line.
-    for (let end = size - 1; end > earliest; end -= TAIL_BLOCK_BYTES) {
-      const start = Math.max(earliest, end - TAIL_BLOCK_BYTES);
-      const block = await this.read(stream, start, end - start);
-      // The task has written more since our first read, and the agent has discarded this block.
-      if (block.offset > start) return block.offset;
-      const at = decodeReplyData(block).findLastIndex(
-        (byte) => byte === NEWLINE && --remaining === 0,
-      );
-      if (at >= 0) return start + at + 1;
-    }
-    return earliest;
-  }
-
-  private read(stream: Stream, offset: number, length?: number): Promise<TaskReplies['output']> {
+  private async read(stream: Stream, offset: number, length?: number): Promise<OutputRange> {
     const { attempt = this.attemptNumber } = this.options;
     const request = {
       taskId: this.taskId,
@@ -331,7 +356,8 @@ class TaskStream {
       ...(length && { length }),
       ...(attempt !== undefined && { attempt }),
     };
-    return this.connection.call('task.output', request, ONCE);
+    const reply = await this.connection.call('task.output', request, ONCE);
+    return { ...reply, data: decodeReplyData(reply) };
   }
 
   /**
@@ -349,7 +375,7 @@ class TaskStream {
     while (this.offsets[stream] < end) {
       await this.handlers.waitForReader?.();
       if (this.options.signal?.aborted) return;
-      let reply: TaskReplies['output'];
+      let reply: OutputRange;
       try {
         if (this.skipped.has(stream)) await this.skipToTail(stream);
         reply = await this.read(stream, this.offsets[stream]);
@@ -372,7 +398,7 @@ class TaskStream {
         this.handlers.dropped?.(stream, reply.offset - this.offsets[stream]);
         this.offsets[stream] = reply.offset;
       }
-      const read = decodeReplyData(reply);
+      const read = reply.data;
       this.deliver(stream, read, reply.offset);
       if (read.length === 0) return;
       // A caller that has printed a part cannot start again.
@@ -398,7 +424,12 @@ class TaskStream {
     // We do not know the id of an earlier attempt that the caller has named.
     if ((this.options.attempt ?? this.attemptNumber) !== this.attemptNumber) return;
     let from = this.offsets[stream];
-    for await (const data of this.direct.read({ attemptId: this.attemptId, stream, from, to })) {
+    for await (const data of this.direct.read({
+      attemptId: this.current.attemptId,
+      stream,
+      from,
+      to,
+    })) {
       if (this.options.signal?.aborted) return;
       this.deliver(stream, data, from);
       from += data.length;

@@ -39,7 +39,7 @@ function start(...args: string[]) {
   });
   const errors = child.stderr.toArray();
   const closed = once(child, 'close');
-  const read = async (onProgress?: (bytes: number) => Promise<void>) => {
+  const read = async (onProgress?: (bytes: number) => Promise<void>, exitCode = 0) => {
     const digest = createHash('sha256');
     let bytes = 0;
     for await (const chunk of child.stdout) {
@@ -47,7 +47,7 @@ function start(...args: string[]) {
       bytes += chunk.length;
       await onProgress?.(bytes);
     }
-    expect((await closed)[0], (await errors).join('')).toBe(0);
+    expect((await closed)[0], (await errors).join('')).toBe(exitCode);
     return { bytes, sha256: digest.digest('hex') };
   };
   return { child, read };
@@ -84,7 +84,7 @@ test.each([
 );
 
 test(
-  'a reader that is behind gets the attempts of a retried task whole and in order',
+  'a reader that is behind gets the attempts of a retried task whole and in order, and an error',
   async () => {
     const script = `echo >> tries; case $(wc -l < tries) in
       1) cat text; exit 1;; 2) head -c 3M text; exit 1;; 3) echo third;; esac`;
@@ -92,7 +92,10 @@ test(
     await once(child.stdout, 'readable');
     await start('wait', 'thrice').read();
     const expected = Buffer.concat([text, text.subarray(0, 3 * MIB), Buffer.from('third\n')]);
-    expect(await read()).toEqual({ bytes: expected.length, sha256: hash('sha256', expected) });
+    expect(await read(undefined, 1)).toEqual({
+      bytes: expected.length,
+      sha256: hash('sha256', expected),
+    });
   },
   TIMEOUT_MS,
 );

@@ -213,8 +213,15 @@ async function runNow(context: Context, name: string, waits: boolean): Promise<n
 /** Prints the output of one task after another. Returns the exit code of the first that has failed. */
 async function followRun(context: Context, tasks: readonly TaskRef[]): Promise<number> {
   const ended: TaskView[] = [];
+  let isOutputWhole = true;
   for (const submitted of tasks) {
-    const task = await runSession(context, submitted, { ranks: [0] });
+    const task = await runSession(context, submitted, { ranks: [0] }).catch((error: unknown) => {
+      if (!(error instanceof MesozooError && error.code === 'NO_OUTPUT')) throw error;
+      // The task has finished, so those that follow it still run.
+      context.report(`mesozoo: ${error.message}`);
+      isOutputWhole = false;
+      return context.connection.call('task.get', { taskId: submitted.taskId });
+    });
     if (task === 'detached') return signalToExitCode('SIGINT');
     ended.push(task);
   }
@@ -224,7 +231,8 @@ async function followRun(context: Context, tasks: readonly TaskRef[]): Promise<n
   );
   if (context.json) context.printJson(ended);
   else if (failed) reportTaskEnd(context, failed);
-  return failed ? taskToExitCode(failed) : exitCodes.ok;
+  if (failed) return taskToExitCode(failed);
+  return isOutputWhole ? exitCodes.ok : exitCodes.failed;
 }
 
 function getLocalTimeZone(): string {

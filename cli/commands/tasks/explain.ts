@@ -14,6 +14,7 @@ import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 import { wrapWords } from '../../format/text-width.ts';
+import { formatLastErrors, readLastErrors } from '../../tasks/last-errors.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { formatUsage, getUsage } from '../../tasks/usage.ts';
 
@@ -25,7 +26,7 @@ const formatParagraph = (text: string) => `${wrapWords(sanitize(text), MAX_WIDTH
 export function addExplain(program: Command, deps: CommandDeps): void {
   const command = program
     .command('explain')
-    .description("explain a task's state and what it is waiting for")
+    .description("explain a task's state: what it is waiting for, or why it failed")
     .argument('<task>', 'task number, name or id')
     .addHelpText('after', '\nExample:\n  mesozoo explain report');
   setAction(deps, command, async (context, word: string) => {
@@ -42,8 +43,9 @@ export function addExplain(program: Command, deps: CommandDeps): void {
         ),
         requests: task.request.resources,
         used: getUsage(task, nowMs),
+        stderr: await readLastErrors(connection, task),
       });
-    else
+    else {
       context.print(
         formatTaskExplanation(
           task,
@@ -53,6 +55,10 @@ export function addExplain(program: Command, deps: CommandDeps): void {
           (await formatNotification(connection, task)) +
           formatUsage(task, nowMs),
       );
+      // This comes last, because it waits for an agent, which may be the cause of the failure.
+      const errors = await readLastErrors(connection, task);
+      if (errors !== undefined) context.print(formatLastErrors(errors));
+    }
     return exitCodes.ok;
   });
 }

@@ -5,15 +5,21 @@ import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { FakeCluster, FakeTask, taskView } from '../../testing/fake-cluster.ts';
 import { untilTrue } from '../../testing/until.ts';
 
-test('logs prints the existing output; -f follows it to the end', async () => {
+test('logs prints both streams, each to its own; -f follows it to the end', async () => {
   const cluster = new FakeCluster();
   const task = new FakeTask(cluster, taskView({ taskId: 't1', state: 'TASK_RUNNING' }));
   task.step('TASK_RUNNING');
   task.write('stdout', 'so far\n', false);
   task.write('stderr', 'err\n', false);
-  expect(await cluster.run('logs', 't1')).toMatchObject({ exitCode: 0, stdout: 'so far\n' });
-  expect((await cluster.run('logs', 't1', '--stderr')).stdout).toBe('err\n');
-  const following = cluster.run('logs', '-f', 't1', '--both');
+  for (const [flags, stdout, stderr] of [
+    [[], 'so far\n', 'err\n'],
+    [['--both'], 'so far\n', 'err\n'],
+    [['--stdout', '--stderr'], 'so far\n', 'err\n'],
+    [['--stdout'], 'so far\n', ''],
+    [['--stderr'], 'err\n', ''],
+  ] as const)
+    expect(await cluster.run('logs', 't1', ...flags)).toEqual({ exitCode: 0, stdout, stderr });
+  const following = cluster.run('logs', '-f', 't1');
   await untilTrue(() => cluster.isSubscribed('task.logs.'));
   task.write('stdout', 'more\n');
   task.step('TASK_FINISHED');
@@ -29,7 +35,7 @@ test('logs --json never splits a character', async () => {
     const from = Number(offset);
     return { data: all.subarray(from, from + 3), offset, size: all.length };
   };
-  const { stdout } = await cluster.run('logs', '--json', 't1');
+  const { stdout } = await cluster.run('logs', '--json', '--stdout', 't1');
   const pieces = stdout.trimEnd().split('\n');
   expect(pieces.map((piece) => JSON.parse(piece).data).join('')).toBe('größe');
 });
@@ -52,7 +58,8 @@ function createArray(outputs: readonly (string | MesozooError)[]) {
   const { view } = new FakeTask(cluster, taskView({ taskId: 't1', state: 'TASK_FINISHED', array }));
   const elements = outputs.map((_, index) => {
     const taskId = `t1_${index}`;
-    const attempt = { attemptId: `${taskId}.1`, startedAtMs: 1 } as TaskView['attempt'];
+    const used = { stderrBytes: 0 };
+    const attempt = { attemptId: `${taskId}.1`, startedAtMs: 1, used } as TaskView['attempt'];
     return taskView({ taskId, state: 'TASK_FINISHED', attempts: 1, attempt });
   });
   const reads = { now: 0, most: 0 };
@@ -112,7 +119,8 @@ test.each([
     });
     return { data: 'one\n', offset, size: 4 };
   };
-  const { exitCode, stdout, stderr } = await cluster.run('logs', '-f', 't1');
-  expect([exitCode, stdout]).toEqual([code, 'one\ntwo\n']);
+  cluster.terminal = true;
+  const { exitCode, stdout, stderr } = await cluster.run('logs', '-f', '--stdout', 't1');
+  expect([exitCode, stdout]).toEqual([code, expect.stringMatching(/^one\n.*attempt 2.*\ntwo\n$/)]);
   expect(stderr.includes('the host is away')).toBe(code === 1);
 });

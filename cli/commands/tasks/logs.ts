@@ -14,16 +14,19 @@ import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { PrintingTurn, READ_BATCH_SIZE } from '../../tasks/arrays/printing-turn.ts';
 import { findTask, type TaskFilter } from '../../tasks/lookup.ts';
+import { OutputPrinter } from '../../tasks/output-printer.ts';
 import { listElements, type Selection, selectTasks } from '../../tasks/selector.ts';
 import {
   followTask,
   formatDroppedOutput,
+  type Restart,
   type Stream,
   type TaskStreamHandlers,
 } from '../../tasks/stream.ts';
 
 interface LogsOptions {
   readonly follow?: boolean;
+  readonly stdout?: boolean;
   readonly stderr?: boolean;
   readonly both?: boolean;
   readonly rank?: number;
@@ -37,7 +40,7 @@ const POLL_INTERVAL_MS = 300;
 export function addLogs(program: Command, deps: CommandDeps): void {
   const command = program
     .command('logs')
-    .description("print the output of a task, or of an array's elements in order")
+    .description("print the stdout and stderr of a task, or of an array's elements in order")
     .argument('<task>', 'task number, name or id; TASK_7 or TASK_[1-5] for array elements')
     .addOption(
       new Option('-f, --follow', 'follow the output until the task ends').conflicts([
@@ -45,8 +48,9 @@ export function addLogs(program: Command, deps: CommandDeps): void {
         'state',
       ]),
     )
-    .option('--stderr', 'print stderr instead of stdout')
-    .option('--both', 'print both: stdout to stdout, stderr to stderr')
+    .option('--stdout', 'print only stdout')
+    .option('--stderr', 'print only stderr, to stdout')
+    .option('--both', 'print stdout to stdout, and stderr to stderr (the default)')
     .option('--try <number>', 'print this attempt, counted from 1 (default: the last)', parseCount)
     .option(
       '-s, --state <states>',
@@ -59,7 +63,7 @@ export function addLogs(program: Command, deps: CommandDeps): void {
       `
 Examples:
   mesozoo logs report
-  mesozoo logs -f --both 12
+  mesozoo logs -f 12
   mesozoo logs --try 1 flaky
   mesozoo logs 'sweep_[1-5]'
   mesozoo logs --stderr --state failed sweep`,
@@ -118,7 +122,15 @@ async function* iterateSelectedTasks(
   }
 }
 
-/** Returns false if the task has run but its output cannot be read, or has a gap. */
+function selectStreams({ stdout, stderr, both }: LogsOptions): Stream[] {
+  if (both === true || stdout === stderr) return ['stdout', 'stderr'];
+  return [stdout === true ? 'stdout' : 'stderr'];
+}
+
+/**
+ * Returns false if the task has run but its output cannot be read or has a gap, or if a file or
+ * program has received more than its last attempt.
+ */
 async function printOutput(
   context: Context,
   task: TaskView,
@@ -128,8 +140,11 @@ async function printOutput(
 ): Promise<boolean> {
   const { taskId } = task;
   const number = formatTaskNumber(task);
-  const streams: Stream[] =
-    options.both === true ? ['stdout', 'stderr'] : [options.stderr === true ? 'stderr' : 'stdout'];
+  const streams = selectStreams(options);
+  const printer = new OutputPrinter(context, number, {
+    stdout: 'stdout',
+    stderr: streams.length === 1 ? 'stdout' : 'stderr',
+  });
   // Decode as a stream, because a character may span two chunks.
   const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
   let needsHeading = isArray && !context.json;
@@ -143,38 +158,56 @@ async function printOutput(
     // A live task may have changed since it was listed, and so may any that has waited behind one.
     ...(!turn.hasBegun && options.follow !== true && { known: task }),
   };
+  const printRecord = (record: object) =>
+    context.printJson({ ...(isArray && { taskId }), ...record }, 'line');
   const printChunk = (stream: Stream, bytes: Uint8Array) => {
     if (needsHeading) context.report(`==> ${number} <==`);
     needsHeading = false;
     if (context.json) {
       const data = decoders[stream].decode(bytes, { stream: true });
-      if (data !== '') context.printJson({ ...(isArray && { taskId }), stream, data }, 'line');
-    } else if (options.both === true && stream === 'stderr') context.stderr.write(bytes);
-    else context.print(bytes);
+      if (data !== '') printRecord({ stream, data });
+    } else printer.print(stream, bytes);
+  };
+  const printRestart = (restart: Restart) => {
+    if (!context.json) return printer.markRestart(restart);
+    for (const stream of restart.earlierStreams) {
+      // The attempt may have ended within a character.
+      const rest = decoders[stream].decode();
+      if (rest !== '') printRecord({ stream, data: rest });
+      printRecord({ stream, data: '', newAttempt: restart.attempt });
+    }
   };
   const printGap = (stream: Stream, droppedBytes: number) => {
     hasGap = true;
-    if (context.json)
-      context.printJson({ ...(isArray && { taskId }), stream, droppedBytes }, 'line');
+    if (context.json) printRecord({ stream, droppedBytes });
     else context.report(formatDroppedOutput(number, stream, droppedBytes));
   };
   const handlers: TaskStreamHandlers = {
     output: (stream, bytes) => turn.print(() => printChunk(stream, bytes), bytes.length),
     waitForReader: turn.waitForReader,
+    restarted: (restart) => turn.print(() => printRestart(restart)),
     dropped: (stream, droppedBytes) => turn.print(() => printGap(stream, droppedBytes)),
     missed: (error) => {
       missed = error;
     },
   };
+  // Most elements write nothing to stderr, and asking would double the requests for an array.
+  const skipsStderr =
+    streamOptions.known?.attempt?.used?.stderrBytes === 0 &&
+    streams.length > 1 &&
+    options.try === undefined &&
+    options.rank === undefined;
+  const sandboxStreams: Stream[] = skipsStderr ? ['stdout'] : streams;
   // The task redirects its output to files (`submit -o`), so we follow those too.
   const files = task.request.output && (await import('../../tasks/files/output-files.ts'));
   await Promise.all([
-    followTask(context.connection, taskId, streamOptions, handlers),
+    followTask(context.connection, taskId, { ...streamOptions, streams: sandboxStreams }, handlers),
     files?.followOutputFiles(context.connection, task, streamOptions, handlers),
   ]).finally(() => turn.begin());
   if (missed !== undefined)
     context.report(
       `mesozoo: cannot read the output of task ${number}: ${await abbreviateIds(context.connection, missed.message)}`,
     );
-  return missed === undefined && !hasGap;
+  if (printer.hasEarlierAttempt) context.report(`mesozoo: ${printer.describeEarlierAttempt()}`);
+  return missed === undefined && !hasGap && !printer.hasEarlierAttempt;
 }

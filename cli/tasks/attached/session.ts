@@ -14,6 +14,7 @@ import {
   type Interrupt,
   waitForReader,
 } from '../../core/context.ts';
+import { OutputPrinter } from '../output-printer.ts';
 import { followTask, formatDroppedOutput } from '../stream.ts';
 import { type Attachment, attach } from './attachment.ts';
 import { withEscape } from './escape.ts';
@@ -38,7 +39,7 @@ const EXPLAIN_AFTER_MS = 2_000;
 
 /**
  * Resolves with the ended task, or with `detached` if the user detached. Rejects with NO_OUTPUT if the
- * task finished but some of its output is missing.
+ * task finished but some of its output is missing, or stdout has output of an earlier attempt.
  */
 export async function runSession(
   context: Context,
@@ -112,6 +113,10 @@ class Session {
     );
     const { signal } = this.following;
     const tail = options.joins === true && options.fromStart !== true ? 0 : undefined;
+    const printer = new OutputPrinter(context, this.number, {
+      stdout: context.json ? 'stderr' : 'stdout',
+      stderr: 'stderr',
+    });
     let missed: string | undefined;
     const follow = (rank: number) =>
       followTask(
@@ -135,18 +140,18 @@ class Session {
           missed: ({ message }) => {
             missed = message;
           },
-          output: (stream, bytes) => {
-            if (context.json || stream === 'stderr') context.stderr.write(bytes);
-            else context.print(bytes);
-          },
+          output: (stream, bytes) => printer.print(stream, bytes),
+          restarted: (restart) => printer.markRestart(restart),
         },
       );
     const following = Promise.all(options.ranks.map(follow)).then(([task]) => task!);
     following.catch(() => undefined); // reported through the race below, unless the user has detached
     const end = await Promise.race([following, this.detached]);
-    // A script that reads our stdout would take exit code 0 to mean complete output. So missing
-    // output is an error if the task has succeeded.
+    // A script that reads our stdout would take exit code 0 to mean the complete output of one
+    // attempt. So anything else is an error if the task has succeeded.
     if (end === 'detached' || end.state !== 'TASK_FINISHED') return end;
+    if (printer.hasEarlierAttempt)
+      throw new MesozooError('NO_OUTPUT', printer.describeEarlierAttempt());
     if (missed === undefined) return end;
     throw new MesozooError(
       'NO_OUTPUT',

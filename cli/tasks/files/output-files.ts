@@ -1,5 +1,6 @@
 /** Follows output that a task redirects to files (`submit -o`), for `logs`. */
 
+import { MesozooError } from '#protocol/core/errors.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { toFileError } from '#runtime/agent/file-readers/file-errors.ts';
@@ -12,6 +13,7 @@ import {
   type TaskStreamHandlers,
   type TaskStreamOptions,
 } from '../stream.ts';
+import { findTail } from '../tail.ts';
 import { openTaskDirectory } from '../task-directory.ts';
 
 const POLL_INTERVAL_MS = 300;
@@ -33,51 +35,59 @@ export async function followOutputFiles(
     handlers.missed?.(toFileError(error, streams.map((stream) => names[stream]).join(', ')));
   if ((options.attempt ?? attempts) !== attempts)
     return miss(new Error('a later attempt has overwritten the file; remove --try'));
-  let opened: { attemptId: string; requestFile: FileRequester } | undefined;
-  let offsets: Partial<Record<Stream, number>> = {};
-  const readNewOutput = async (attemptId: string) => {
-    if (opened?.attemptId !== attemptId) {
-      opened = {
-        attemptId,
-        requestFile: await openTaskDirectory(connection, taskId, options.rank),
-      };
-      if (request.output?.append !== true) offsets = {};
-    }
-    for (const stream of streams)
-      await readOutputFile(opened.requestFile, stream, offsets, handlers);
-  };
-  for (;;) {
-    const { state, attempt } = await followTask(
-      connection,
-      taskId,
-      { streams: [], untilEnd: false },
-      {},
-    );
-    const isLast = isFinal(state) || !options.untilEnd;
-    // Until the attempt starts, the file holds the output of an earlier task.
-    if (attempt?.startedAtMs !== undefined)
-      await readNewOutput(attempt.attemptId).catch((error) => isLast && miss(error));
-    if (isLast) return;
-    await new Promise<void>((resolve) => connection.ports.clock.after(POLL_INTERVAL_MS, resolve));
-  }
-}
+  const getTask = () => followTask(connection, taskId, { streams: [], untilEnd: false }, {});
+  const offsets: Partial<Record<Stream, number>> = {};
+  const delivered = new Set<Stream>();
+  let attemptId: string | undefined;
+  let requestFile: FileRequester | undefined;
 
-/** Passes the file's new content to the handler. Advances the offset with it, also if a read fails. */
-async function readOutputFile(
-  requestFile: FileRequester,
-  stream: Stream,
-  offsets: Partial<Record<Stream, number>>,
-  { output, waitForReader }: TaskStreamHandlers,
-): Promise<void> {
-  const from = offsets[stream] ?? 0;
-  const read = (offset: number, length: number) =>
-    requestFile({ do: 'readOutput', stream, offset, length });
-  const { size } = await read(from, 1);
-  // The file was truncated.
-  offsets[stream] = size < from ? 0 : from;
-  for await (const data of readChunks(read, offsets[stream], size)) {
-    output?.(stream, data);
-    offsets[stream] += data.length;
-    await waitForReader?.();
+  const beginAttempt = (task: TaskView) => {
+    if (attemptId !== undefined) {
+      handlers.restarted?.({ attempt: task.attempts, earlierStreams: [...delivered] });
+      if (request.output?.append !== true) for (const stream of streams) offsets[stream] = 0;
+    }
+    attemptId = task.attempt!.attemptId;
+    requestFile = undefined;
+    delivered.clear();
+  };
+  /** Advances the offset with the content that it passes on, also if a later read fails. */
+  const readNewOutput = async (stream: Stream) => {
+    requestFile ??= await openTaskDirectory(connection, taskId, options.rank);
+    const read = async (offset: number, length: number) => ({
+      ...(await requestFile!({ do: 'readOutput', stream, offset, length })),
+      offset,
+    });
+    offsets[stream] ??= options.tail === undefined ? 0 : await findTail(read, options.tail);
+    const { size } = await read(offsets[stream], 1);
+    // The file was truncated.
+    if (size < offsets[stream]) offsets[stream] = 0;
+    for await (const data of readChunks(read, offsets[stream], size)) {
+      delivered.add(stream);
+      handlers.output?.(stream, data);
+      offsets[stream] += data.length;
+      await handlers.waitForReader?.();
+    }
+  };
+
+  for (;;) {
+    const task = await getTask();
+    const isLast = isFinal(task.state) || !options.untilEnd;
+    // Until the attempt starts, the file holds the output of an earlier task.
+    if (task.attempt?.startedAtMs !== undefined) {
+      if (task.attempt.attemptId !== attemptId) beginAttempt(task);
+      try {
+        for (const stream of streams) await readNewOutput(stream);
+      } catch (error) {
+        if (isLast) return miss(error);
+      }
+    }
+    if (isFinal(task.state)) return;
+    if (isLast) {
+      // All attempts write to the same file, so a read cannot name the one that it wants.
+      if (delivered.size > 0 && (await getTask()).attempts !== task.attempts)
+        miss(new MesozooError('NO_OUTPUT', 'the task started again while its file was being read'));
+      return;
+    }
+    await new Promise<void>((resolve) => connection.ports.clock.after(POLL_INTERVAL_MS, resolve));
   }
 }

@@ -35,6 +35,8 @@ export interface JobListener {
     >,
   ): void;
   lines(task: SubmittedTask, stream: Stream, lines: Lines): void;
+  /** Called between the lines of two attempts. */
+  restarted?(task: SubmittedTask, attempt: number): void;
   waitForReader?: TaskStreamHandlers['waitForReader'];
   /** Called if a part of a task's output is gone, or cannot be read. */
   gap(message: string): void;
@@ -169,6 +171,7 @@ function followLines(
         listener.gap(formatDroppedOutput(formatTaskNumber(task), stream, bytes)),
       missed: (error) => listener.gap(formatMissedOutput(formatTaskNumber(task), error)),
       lines: (stream, lines) => listener.lines(task, stream, lines),
+      restarted: ({ attempt }) => listener.restarted?.(task, attempt),
       waitForReader: () => listener.waitForReader?.(),
     },
   );
@@ -209,6 +212,8 @@ export function createJobPrinter(
     },
     lines: (task, stream, lines) =>
       print(prefixLines(`${task.name.padEnd(width)}  ${streamMarks[stream]} `, lines)),
+    restarted: (task, attempt) =>
+      print(`${sanitize(task.name).padEnd(width)}  started again: attempt ${attempt}\n`),
   };
 }
 

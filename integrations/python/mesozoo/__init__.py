@@ -10,7 +10,7 @@ Times called `...AtMs` are milliseconds since 1970; memory and disk are in MiB.
 from . import _joblib
 from ._blocking import Client
 from ._calls.futures import CallFuture, Results
-from ._cluster import Cluster, connect
+from ._cluster import Cluster, NewAttempt, connect
 from ._errors import CallError, MesozooError, RemoteTraceback
 from ._executor.executor import Executor
 from ._pool.pool import Pool
@@ -29,6 +29,7 @@ __all__ = [
     "Executor",
     "Filter",
     "MesozooError",
+    "NewAttempt",
     "Output",
     "Pool",
     "RemoteTraceback",

@@ -31,6 +31,15 @@ _PAUSE_SECONDS = 0.2
 _FOLLOW_PAUSE_SECONDS = 0.25
 
 
+class NewAttempt(str):
+    """The empty text that `follow` yields between two attempts. `number` is that of the later."""
+
+    number: int
+
+    def __repr__(self) -> str:
+        return f"<NewAttempt {self.number}>"
+
+
 class Cluster(Requester):
     """All methods raise MesozooError: if rejected, or after `retry_seconds` without a leader.
 
@@ -222,7 +231,10 @@ class Cluster(Requester):
     async def output(self, task_id: TaskReference, stream: Stream = "stdout") -> bytes:
         """Returns the output of the last attempt so far. Raises NO_OUTPUT if a part is gone."""
         gaps: list[MesozooError] = []
-        request = {"taskId": task_id, "stream": stream, "offset": 0}
+        # The reads name the attempt, because the task may start again between two of them.
+        if not (attempt := (await self.get(task_id))["attempts"]):
+            raise MesozooError("NO_OUTPUT", f"no output of task {task_id} is available")
+        request = {"taskId": task_id, "attempt": attempt, "stream": stream, "offset": 0}
         chunks = self._read_output(request, gaps, DirectOutput(self, str(task_id)))
         output = b"".join([data async for data in chunks])
         if gaps:
@@ -256,8 +268,8 @@ class Cluster(Requester):
     ) -> AsyncGenerator[str]:
         """Yields the text of one stream or both as it is written, until the task has ended.
 
-        It begins at the start of the present attempt, and continues with those that follow.
-        At the end it raises NO_OUTPUT if a part was gone.
+        It begins at the start of the present attempt, and yields a `NewAttempt` before each that
+        follows. At the end it raises NO_OUTPUT if a part was gone.
         """
         reporter = WaitReporter(self)
         streams = [stream] if stream else ["stdout", "stderr"]
@@ -292,7 +304,13 @@ class Cluster(Requester):
             if is_last:
                 return
             if attempt < task["attempts"]:
+                # The attempt may have ended within a character.
+                if rest := "".join(decoder.decode(b"", final=True) for decoder in decoders):
+                    yield rest
                 reads = [{**read, "attempt": attempt + 1, "offset": 0} for read in reads]
+                mark = NewAttempt()
+                mark.number = attempt + 1
+                yield mark
             await reporter.check(task["taskId"])
             await asyncio.sleep(_FOLLOW_PAUSE_SECONDS)
 

@@ -74,7 +74,10 @@ class ClientTest(unittest.TestCase):
         pieces = self.client.follow(task)
         self.assertEqual(next(pieces), "ä\n")
         (self.directory / "go").touch()
-        self.assertEqual("".join(pieces), "err\nä\nerr\n")
+        marked = (
+            f"[{one.number}]" if isinstance(one, mesozoo.NewAttempt) else one for one in pieces
+        )
+        self.assertEqual("".join(marked), "err\n[2]ä\nerr\n")
 
     def test_follow_ends_for_a_task_that_never_starts(self) -> None:
         task = self.client.submit(name="never", command="true", held=True)

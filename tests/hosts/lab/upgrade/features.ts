@@ -33,7 +33,7 @@ export const features = {
   start: `submit -d --on $AGENT --name $NAME --ports 1 -- bash -c ${quote(SOURCE)}
     until mesozoo exec $NAME -- 'curl -sI 127.0.0.1:$(cat port)' &>/dev/null; do sleep 1; done`,
   'long output': `submit --on $AGENT -- cat $payload/large $payload/text | cmp - <(cat $payload/{large,text})`,
-  logs: `mesozoo logs $NAME | cmp - $payload/large
+  logs: `mesozoo logs $NAME 2>/dev/null | cmp - $payload/large
     mesozoo logs --stderr $NAME | cmp - $payload/text`,
   cp: `mesozoo cp $NAME:large $NAME:small .; cmp large $payload/large; diff -r small /mnt/small`,
   stdin: `submit --on $AGENT -- cmp - $payload/large <$payload/large`,

@@ -88,7 +88,7 @@ export function Output({ task, rank }: { task: TaskView; rank: number }): VNode 
       ? `No output${sizes?.[other] ? ` on ${stream}` : ''}${hasEnded ? '' : ' yet'}.`
       : `The task writes its ${stream} to the file ${file}.`;
   const find = query.find ?? '';
-  const command = `mesozoo logs ${formatTaskNumber(task)} --try ${attempt}${stream === 'stderr' ? ' --stderr' : ''}${rank > 0 ? ` --rank ${rank}` : ''}`;
+  const command = `mesozoo logs ${formatTaskNumber(task)} --try ${attempt} --${stream}${rank > 0 ? ` --rank ${rank}` : ''}`;
   const set = (name: string) => (value: string) => setQuery({ [name]: value }, { replace: true });
   const onValue = (name: string) => (event: Event) =>
     set(name)((event.currentTarget as HTMLInputElement).value);
