@@ -67,7 +67,8 @@ export const taskEndpoints = {
     /**
      * `number` is absent if an idempotency key finds a task that has moved to the history. With
      * `keepsMarker`, a host still has to see the marker file, and its agent removes it. `warning`
-     * says that the task was accepted although no host has its directory or account yet.
+     * says that the task was accepted although no host has its directory or account yet, or although
+     * a `{}` in its command is not replaced.
      */
     reply: replyType<{
       taskId: string;

@@ -5,6 +5,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { listJobTasks } from '#protocol/tasks/cron-api.ts';
 import type { ScheduledTask } from '../cron/store.ts';
 import type { SealedRequest } from '../model/submission.ts';
+import { checkUnreplacedBraces } from '../submit/braces.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
 import { quotePlaceholders } from '../submit/placeholders.ts';
 import { sealRequest } from '../submit/secrets.ts';
@@ -25,7 +26,10 @@ export function createCronHandlers({
           ...one,
           task: quotePlaceholders(one.task),
         }));
-        for (const { task } of job) admission.admit('schedule', { request: task, owner }, caller);
+        for (const { task } of job) {
+          checkUnreplacedBraces(task);
+          admission.admit('schedule', { request: task, owner }, caller);
+        }
         const prepared: ScheduledTask[] = [];
         // Finding a task's directory and storing its secrets may each complete later.
         const prepareNext = () => {

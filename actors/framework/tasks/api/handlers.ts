@@ -48,6 +48,7 @@ import { createProjection } from '../queries/projection.ts';
 import { applyToHeld, applyToMatches, retryMatches } from '../search/bulk-actions.ts';
 import { translateFilter } from '../search/query.ts';
 import { findTask } from '../store/task-store.ts';
+import { checkUnreplacedBraces } from '../submit/braces.ts';
 import { requireDirectoryFound } from '../submit/directories.ts';
 import type { Entrance } from '../submit/entrances.ts';
 import { quotePlaceholders } from '../submit/placeholders.ts';
@@ -149,6 +150,7 @@ export function createTaskHandlers(
       handle: (body, { caller, trace, holdCause, respond, refuse }) => {
         const owner = caller.name;
         const request = quotePlaceholders(body as TaskRequest);
+        const bracesWarning = checkUnreplacedBraces(request);
         const { idempotencyKey: key } = request;
         const isRepeat =
           key !== undefined &&
@@ -157,7 +159,8 @@ export function createTaskHandlers(
         // A request that will be refused must not probe a directory or store secrets first.
         admission.admit(isRepeat ? 'repeat' : 'submit', { request, owner }, caller);
         rejectIfOverloaded();
-        const sealAndSubmit = (found?: DirectoryResult, warning?: string) => {
+        const sealAndSubmit = (found?: DirectoryResult, directoryWarning?: string) => {
+          const warning = [directoryWarning, bracesWarning].filter(Boolean).join('; ');
           requireDirectoryFound(request.cwd, found);
           const directory = {
             directoryAgents: found?.agents,
@@ -175,7 +178,7 @@ export function createTaskHandlers(
               () => {
                 const submission = { ...sealed, owner, trace, holdCause, ...directory };
                 const reply = submit('submit', submission, caller);
-                respond(warning === undefined ? reply : { ...reply, warning });
+                respond(warning === '' ? reply : { ...reply, warning });
               },
               refuse,
             );
@@ -343,6 +346,7 @@ export function createTaskHandlers(
       handle: (body, { caller, respond, refuse }) => {
         const owner = caller.name;
         const written = quotePlaceholders(body as TaskRequest);
+        checkUnreplacedBraces(written);
         const defaults = admission.admit('plan', { request: written, owner }, caller);
         const submission = { request: applyChanges(written, defaults ?? {}), owner };
         const plan = (found?: DirectoryResult) => {

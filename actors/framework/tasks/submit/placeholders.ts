@@ -13,6 +13,7 @@ import {
   substituteValue,
 } from '#protocol/tasks/arrays/array-values.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import { refuseForeignBraces } from './braces.ts';
 import {
   isCode,
   isShellScript,
@@ -39,6 +40,7 @@ export function quotePlaceholders(request: TaskRequest): TaskRequest {
   if (values === undefined) return request;
   // This bounds the number of placeholders.
   validateValues(request);
+  refuseForeignBraces(request);
   const found = new Map<string, string | undefined>();
   const findSpecial: FindSpecial = (placeholder) => {
     if (!found.has(placeholder)) {
