@@ -127,7 +127,6 @@ export class AgentActor implements Actor {
     this.sandboxes = new SandboxGarbageCollector(processes, ports, {
       countMax: this.timing.sandboxesKept,
       bytesMax: this.timing.sandboxBytesMax,
-      lowDiskBytesMax: this.timing.lowDiskSandboxBytesMax,
     });
     this.attempts = new AttemptManager({
       uptime: options.uptime,

@@ -18,7 +18,7 @@ import { DiskLimitEnforcer } from './resources/disk-limits.ts';
 import type { HostMonitor } from './resources/host-monitor.ts';
 import type { Lender } from './resources/lender.ts';
 import { OomRanks } from './resources/oom-ranks.ts';
-import { Retention, type RetentionDeps, type Shortage } from './resources/retention.ts';
+import { Retention, type RetentionDeps } from './resources/retention.ts';
 import type { SandboxGarbageCollector } from './resources/sandbox-gc.ts';
 import { UsageMonitor, type UsageReport } from './resources/usage-monitor.ts';
 
@@ -61,14 +61,12 @@ export class Housekeeping {
   private reportedLendableCpus = 0;
   private hadUsage = false;
   private idleTicks = 0;
-  /** What the disk lacked at the last tick, after the caches had given way. */
-  private missingBytes = 0;
 
   constructor(deps: HousekeepingDeps) {
     const { clock, processes, attempts } = deps;
     this.deps = deps;
     this.diskGuard = new DiskGuard(deps);
-    this.retention = new Retention(deps, () => this.findShortage());
+    this.retention = new Retention(deps);
     this.monitor = new UsageMonitor(clock, attempts.runner);
     this.oomRanks = new OomRanks(processes, attempts);
     this.diskLimits = new DiskLimitEnforcer(processes, clock, attempts);
@@ -121,18 +119,10 @@ export class Housekeeping {
     journal.commit(true);
     sandboxes.killOrphans(log);
     this.diskGuard.check();
-    this.missingBytes = files?.reclaimDisk() ?? 0;
-    sandboxes.collect(this.missingBytes > 0);
+    const missingBytes = files?.reclaimDisk() ?? 0;
+    sandboxes.collect(missingBytes > 0);
     this.deps.artifacts?.checkAdopted();
     this.retention.askIfDue();
-  }
-
-  private findShortage(): Shortage | undefined {
-    const space = this.missingBytes > 0 ? this.deps.files!.measureDisk() : undefined;
-    if (space === undefined || this.deps.sandboxes.hasFiller()) return undefined;
-    const { freeBytes, lowBytes, headroomBytes } = space;
-    const missingBytes = lowBytes - freeBytes - this.diskGuard.countUnrequestedBytes(space);
-    return missingBytes > 0 ? { missingBytes, isUrgent: freeBytes < headroomBytes } : undefined;
   }
 
   private sampleUsage(): void {

@@ -37,7 +37,12 @@ import { removeShutdownReport, writeShutdownReport } from '#runtime/agent/host/s
 import { ShutdownTrigger } from '#runtime/agent/host/shutdown-trigger.ts';
 import { openUptimeRecord, readUptime } from '#runtime/agent/host/uptime.ts';
 import { openVolumeDirectories } from '#runtime/agent/host/volume-directories.ts';
-import { awaitDiskSpace, checkDisk, freeDisk } from '#runtime/agent/sandbox/disk-reserve.ts';
+import {
+  awaitDiskSpace,
+  checkDisk,
+  checkHeadroom,
+  freeDisk,
+} from '#runtime/agent/sandbox/disk-reserve.ts';
 import { buildAgentUrl, LocalTaskFiles } from '#runtime/agent/task-files/task-files.ts';
 import { createVolumeImporter } from '#runtime/agent/task-files/volume-importer.ts';
 import { getCurrentAccount } from '#runtime/auth/current-account.ts';
@@ -236,6 +241,7 @@ void runProcess({
         hostUsage: {
           ...createHostUsage(config, nvidia, detection),
           checkDisk: () => checkDisk(sandboxes) ?? storage.describeRefusal(),
+          checkHeadroom: () => checkHeadroom(sandboxes),
         },
         volumes: {
           ...openVolumeDirectories(transfer.root, processes.runAsRoot),
@@ -307,7 +313,6 @@ void runProcess({
             starvationMs: config.starvationSeconds * 1000,
             sandboxRetentionMs: outputDays * DAY_MS,
             sandboxBytesMax: (outputMib ?? Number.POSITIVE_INFINITY) * 1024 ** 2,
-            lowDiskSandboxBytesMax: (outputMib ?? Math.max(1024, total.disk / 4)) * 1024 ** 2,
           },
           version,
           dataDirectory: resolve(config.data),

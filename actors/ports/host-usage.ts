@@ -4,6 +4,8 @@ export interface HostUsage {
   listeningPorts(): ReadonlySet<number>;
   /** Returns why no sandbox can be written. */
   checkDisk?(): string | undefined;
+  /** Returns why no task should start, although a sandbox can still be written. */
+  checkHeadroom?(): string | undefined;
   readonly hasHealthCheck: boolean;
   /**
    * Absent if the host has nothing to read. `done` is called once, asynchronously, within a bounded

@@ -56,7 +56,7 @@ export interface OutputRotation {
 
 export interface DiskSpace {
   readonly freeBytes: number;
-  /** With less free space, the agent deletes unused data early. */
+  /** With less free space, the agent deletes what it can fetch again. */
   readonly lowBytes: number;
   /** The free space that is left to the journal and to the other processes of the host. */
   readonly headroomBytes: number;
@@ -68,8 +68,6 @@ export interface KeptDirectories {
   list(): readonly string[];
   /** Returns the wall time of the last write, if it is known. */
   readEndMs(name: string): number | undefined;
-  /** Calls `done` asynchronously with the sizes in bytes. */
-  measure(names: readonly string[], done: (sizes: ReadonlyMap<string, number>) => void): void;
   remove(name: string): void;
 }
 
@@ -120,11 +118,7 @@ export function wrapTaskFiles(files: TaskFiles, input: (call: () => void) => voi
     fetchUris: (fetch, done) => files.fetchUris(fetch, (failure) => input(() => done(failure))),
     reclaimDisk: () => files.reclaimDisk(),
     measureDisk: () => files.measureDisk(),
-    artifacts: files.artifacts && {
-      ...files.artifacts,
-      measure: (names, done) =>
-        files.artifacts!.measure(names, (sizes) => input(() => done(sizes))),
-    },
+    artifacts: files.artifacts,
     rotation: files.rotation,
     sandboxes: wrapSandboxFiles(files.sandboxes, input),
     finalize: (exit, done) => files.finalize(exit, (failure) => input(() => done(failure))),

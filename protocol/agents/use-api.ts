@@ -26,7 +26,9 @@ export const useEndpoints = {
       evicted: z
         .array(z.int().min(0))
         .max(EVICTIONS_MAX)
-        .describe('The numbers of the tasks whose artifacts it has deleted for lack of space'),
+        .describe(
+          'The tasks whose artifacts an agent of release 1.5 has deleted for lack of space',
+        ),
     }),
     reply: replyType<UseReply>(),
     permission: 'agent',

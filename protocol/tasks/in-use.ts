@@ -24,7 +24,7 @@ export interface UseReport {
 }
 
 export interface UseReply extends UseReport {
-  /** The part of `inUse` that live work refers to now. It stays even when space is short. */
+  /** The part of `inUse` that live work refers to now. An agent's size limit spares it. */
   readonly live: NumberRanges;
   readonly clock?: ClockReport | undefined;
 }

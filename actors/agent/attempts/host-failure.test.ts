@@ -42,3 +42,20 @@ test.each([
   const end = world.updates('t1.1').at(-1)!;
   expect([end.state, end.failedWithHost]).toEqual(['TASK_KILLED', failedWithHost]);
 });
+
+test('a nearly full disk starts no task, and is not the cause of a failure', () => {
+  const world = AgentWorld.registered();
+  world.launch('t1.1');
+  world.hostUsage.headroomError = 'the disk is nearly full';
+  world.run(2000);
+  world.launch('t2.1');
+  world.processes.end('t1.1', { kind: 'exited', exitCode: 1 });
+  world.run(100);
+  expect(world.updates('t1.1').at(-1)).toMatchObject({ exitCode: 1 });
+  expect(world.updates('t1.1').at(-1)!.failedWithHost).toBeUndefined();
+  expect(world.updates('t2.1').at(-1)!.message).toContain('the disk is nearly full');
+  world.hostUsage.headroomError = undefined;
+  world.launch('t3.1');
+  world.run(100);
+  expect(world.updates('t3.1').at(-1)!.state).toBe('TASK_RUNNING');
+});

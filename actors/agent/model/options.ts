@@ -113,8 +113,6 @@ export interface AgentTiming {
   readonly sandboxRetentionMs: number;
   readonly sandboxesKept: number;
   readonly sandboxBytesMax: number;
-  /** The total size down to which they also give way to running tasks, when the disk is low on space. */
-  readonly lowDiskSandboxBytesMax: number;
   /** At shutdown: the longest time that a task gets after its warning signal. */
   readonly warningMsMax: number;
   /** At shutdown: how long to wait for the last updates to be acknowledged. */
@@ -138,7 +136,6 @@ export const defaultAgentTiming: AgentTiming = {
   sandboxRetentionMs: 7 * 24 * 3_600_000,
   sandboxesKept: 100_000,
   sandboxBytesMax: Number.POSITIVE_INFINITY,
-  lowDiskSandboxBytesMax: 1024 ** 3,
   warningMsMax: 300_000,
   stopAcknowledgeMs: 1_500,
   journalCompactBytes: 4 * 1024 * 1024,

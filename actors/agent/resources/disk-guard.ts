@@ -118,20 +118,6 @@ export class DiskGuard {
     this.timer?.cancel();
   }
 
-  /**
-   * Returns how much the running attempts may have taken beyond the disk that they have requested.
-   * Nobody's results are deleted to make room for that.
-   */
-  countUnrequestedBytes({ freeBytes }: DiskSpace): number {
-    const { sizes, freeBytes: measuredFreeBytes = 0 } = this.measured ?? {};
-    if (sizes === undefined) return Number.POSITIVE_INFINITY;
-    let bytes = Math.max(0, measuredFreeBytes - freeBytes);
-    for (const [attempt, size] of sizes)
-      if (this.deps.attempts.has(attempt.attemptId))
-        bytes += getUnrequestedBytes(attempt, size.bytes);
-    return bytes;
-  }
-
   private isMeasurementDue(reading: Reading): boolean {
     const [{ measured }, { atMs, freeBytes }] = [this, reading];
     const afterMs = isFull(reading) ? MEASURE_FULL_AFTER_MS : MEASURE_AFTER_MS;

@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
 import { NOTHING } from '#protocol/resources/resources.ts';
 import { AgentWorld } from '../testing/world.ts';
-import { SandboxGarbageCollector } from './sandbox-gc.ts';
 
 const MIB = 1024 * 1024;
 
@@ -19,31 +18,4 @@ it('an attempt is killed when its sandbox exceeds its disk allocation', () => {
   });
   for (const name of ['full.1', 'none.1'])
     expect(world.updates(name).at(-1)?.state).toBe('TASK_RUNNING');
-});
-
-it('under disk pressure large sandboxes are removed first, no more than needed, and none that is being read', () => {
-  const world = AgentWorld.registered();
-  const { processes, clock } = world;
-  const sandboxes = new SandboxGarbageCollector(
-    processes,
-    { clock },
-    {
-      countMax: 9,
-      bytesMax: 1e9,
-      lowDiskBytesMax: 1e9,
-    },
-  );
-  for (const [name, bytes] of Object.entries({ small: 1, read: MIB, old: MIB, young: MIB })) {
-    processes.sandboxBytes.set(name, bytes);
-    sandboxes.keep(name);
-  }
-  sandboxes.collect(true);
-  world.run(6000);
-  sandboxes.markRead('read');
-  expect(sandboxes.evict(MIB, false)).toEqual([]);
-  sandboxes.evict(MIB, true);
-  expect(processes.removed).toEqual(['old']);
-  world.run(601_000);
-  sandboxes.evict(9 * MIB, false);
-  expect(processes.removed).toEqual(['old', 'read', 'young', 'small']);
 });

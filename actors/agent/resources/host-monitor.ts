@@ -33,6 +33,8 @@ export class HostMonitor {
   private diskError: string | undefined;
   /** The last one that has ended, with the monotonic time at which that was noticed. */
   private pastDiskError: { readonly reason: string; readonly untilMs: number } | undefined;
+  /** It closes the host to new tasks, but is not the cause of a task's failure. */
+  private headroomError: string | undefined;
   private timer: Timer | undefined;
   /** Counts the events that make all earlier readings stale. */
   private generation = 0;
@@ -91,12 +93,15 @@ export class HostMonitor {
 
   /** Returns whether the result has changed. */
   checkDisk(): boolean {
-    const before = this.diskError;
-    this.diskError = this.deps.hostUsage?.checkDisk?.();
-    if (this.diskError !== before) this.updateFault();
-    if (before !== undefined)
-      this.pastDiskError = { reason: before, untilMs: this.deps.clock.monotonicMs() };
-    return this.diskError !== before;
+    const { clock, hostUsage } = this.deps;
+    const before = this.diskError ?? this.headroomError;
+    if (this.diskError !== undefined)
+      this.pastDiskError = { reason: this.diskError, untilMs: clock.monotonicMs() };
+    this.diskError = hostUsage?.checkDisk?.();
+    this.headroomError = hostUsage?.checkHeadroom?.();
+    const hasChanged = (this.diskError ?? this.headroomError) !== before;
+    if (hasChanged) this.updateFault();
+    return hasChanged;
   }
 
   /** Returns why no sandbox can be written now, or could be within the last `periodMs`. */
@@ -137,7 +142,8 @@ export class HostMonitor {
   private updateFault(): void {
     const { clock, log, hostUsage } = this.deps;
     const isUnread = hostUsage?.hasHealthCheck && this.reading === undefined;
-    const checkError = this.diskError ?? (isUnread ? UNREAD : this.reading?.checkError);
+    const checkError =
+      this.diskError ?? this.headroomError ?? (isUnread ? UNREAD : this.reading?.checkError);
     const scope = checkError === undefined ? 'gpus' : 'host';
     const reason = (checkError ?? this.explainGpuFault())?.slice(0, limits.agentReasonCharacters);
     if (reason === this.fault?.reason) return;

@@ -15,7 +15,6 @@ function start(timing = {}) {
   const artifacts: TaskFiles['artifacts'] = {
     list: () => ['1-0', '2-0'],
     readEndMs: () => writtenAtMs,
-    measure: (names, done) => done(new Map(names.map((name) => [name, MIB]))),
     remove: (name) => void processes.removed.push(name),
   };
   const rotation = { start: vi.fn(), ended: vi.fn() };
@@ -51,20 +50,12 @@ test('output and artifacts expire by their own age, once a leader says that they
   expect(passDays(1)).toEqual([toSandbox(1), '1-0']);
 });
 
-test('on a full disk what is in use stays, and the leader hears of lost artifacts', () => {
+test('a full disk deletes no output and no artifact before its time', () => {
   const { world, disk, passDays } = start();
-  disk.missingBytes = 1;
-  expect(passDays(1)).toEqual([toSandbox(2), '2-0']);
-  expect(world.evicted).toEqual([2]);
-});
-
-test('a full disk takes nothing that has come into use since the last report', () => {
-  const { world, disk, passDays } = start();
-  disk.missingBytes = 1;
-  world.inUse = undefined;
+  world.processes.sandboxBytes.set(toSandbox(2), 100_000 * MIB);
+  disk.missingBytes = 5000 * MIB;
   expect(passDays(1)).toEqual([]);
-  world.inUse = [[1, 2]];
-  expect(passDays(1)).toEqual([]);
+  expect(passDays(7)).toEqual([toSandbox(2), '2-0']);
 });
 
 test('the size limit takes no sandbox that is in use', () => {

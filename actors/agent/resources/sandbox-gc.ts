@@ -1,7 +1,8 @@
 /**
  * Garbage collection of what ended attempts leave behind: sandboxes, which hold the output, and
- * artifacts. They are kept within limits on age, size and count, and while the disk has space. The
- * oldest go first, and those in use stay. retention.ts supplies what the leader knows.
+ * artifacts. They are kept within limits on age, size and count, however full the disk is: each may
+ * be the only copy of a result. The oldest go first, and those in use stay. retention.ts supplies
+ * what the leader knows.
  */
 import { includesNumber, parseSubmission, type UseReply } from '#protocol/tasks/in-use.ts';
 import { getTrustedClock } from '../../core/retention-clock.ts';
@@ -20,16 +21,6 @@ const MEASURE_MS = 10_000;
  * artifacts.
  */
 const MIN_RETENTION_MS = 600_000;
-/**
- * A sandbox's minimum retention on a nearly full disk, since the attempt ended or its output was
- * last read.
- */
-const LOW_DISK_RETENTION_MS = 5_000;
-/**
- * Smaller directories free little space and may explain a failure. Under disk pressure they keep the
- * normal minimum retention.
- */
-const LARGE_BYTES = 1024 * 1024;
 /** The time in which the rotator frees the output of an attempt that would have filled the disk. */
 const FILLER_RETENTION_MS = 2_000;
 
@@ -60,11 +51,9 @@ export class DirectoryCollector {
   protected readonly ended = new Map<string, Kept>();
   protected readonly unmeasured = new Set<string>();
   protected bytes = 0;
-  protected readonly lowDiskRetentionMs: number = MIN_RETENTION_MS;
   private readonly directories: KeptDirectories;
   private readonly trustedClock: TrustedClock;
   private unchecked: string[] = [];
-  private measureAtMs = 0;
 
   constructor(directories: KeptDirectories, ports: Clocks) {
     this.directories = directories;
@@ -117,46 +106,6 @@ export class DirectoryCollector {
     return due > REMOVED_AT_ONCE;
   }
 
-  /** Removes up to `missingBytes` of the unused directories, and names them. */
-  evict(missingBytes: number, isUrgent: boolean): string[] {
-    this.measure();
-    const targetBytes = this.bytes - missingBytes;
-    const removed: string[] = [];
-    for (const name of this.listDispensable(isUrgent)) {
-      this.remove(name);
-      if (removed.push(name) === REMOVED_AT_ONCE || this.bytes <= targetBytes) break;
-    }
-    return removed;
-  }
-
-  /** Yields the directories that may be removed early, large ones first. */
-  private *listDispensable(isUrgent: boolean): Generator<string> {
-    const nowMs = this.clock.uptimeMs();
-    const largeRetentionMs = isUrgent ? this.lowDiskRetentionMs : MIN_RETENTION_MS;
-    for (const [name, kept] of this.ended)
-      if (kept.bytes >= LARGE_BYTES && isUnused(kept, nowMs - largeRetentionMs)) yield name;
-    for (const [name, kept] of this.ended) if (isUnused(kept, nowMs - MIN_RETENTION_MS)) yield name;
-  }
-
-  protected measure(): void {
-    if (this.clock.monotonicMs() < this.measureAtMs || this.unmeasured.size === 0) return;
-    const names = [...this.unmeasured].slice(0, MEASURED_AT_ONCE);
-    // No other measurement begins until this one has answered.
-    this.measureAtMs = Number.POSITIVE_INFINITY;
-    this.directories.measure(names, (sizes) => {
-      for (const name of names) {
-        // The directory was removed while the measurement ran.
-        if (!this.unmeasured.delete(name)) continue;
-        const kept = this.ended.get(name)!;
-        this.bytes -= kept.bytes;
-        kept.bytes = sizes.get(name) ?? 0;
-        this.bytes += kept.bytes;
-      }
-      this.measureAtMs =
-        names.length === MEASURED_AT_ONCE ? 0 : this.clock.monotonicMs() + MEASURE_MS;
-    });
-  }
-
   protected remove(name: string): void {
     this.forget(name);
     this.directories.remove(name);
@@ -172,22 +121,19 @@ export class DirectoryCollector {
 export interface SandboxLimits {
   readonly countMax: number;
   readonly bytesMax: number;
-  /** Applies instead, if it is lower, while the disk is low on space. */
-  readonly lowDiskBytesMax: number;
 }
 
 /** Adds what only sandboxes have: processes, readers, and limits on their count and size. */
 export class SandboxGarbageCollector extends DirectoryCollector {
-  protected override readonly lowDiskRetentionMs = LOW_DISK_RETENTION_MS;
   private readonly processes: Processes;
   private readonly limits: SandboxLimits;
   private readonly fillers = new Set<string>();
+  private measureAtMs = 0;
 
   constructor(processes: Processes, ports: Clocks, limits: SandboxLimits) {
     const directories: KeptDirectories = {
       list: () => processes.listSandboxes(),
       readEndMs: (sandbox) => processes.readSandboxEndMs?.(sandbox),
-      measure: (sandboxes, done) => processes.measureSandboxes(sandboxes, done),
       remove: (sandbox) => processes.removeSandbox(sandbox),
     };
     super(directories, ports);
@@ -229,11 +175,28 @@ export class SandboxGarbageCollector extends DirectoryCollector {
 
   /** Called periodically. Applies the limits on size and count. */
   collect(isDiskLow: boolean): void {
-    const { bytesMax, lowDiskBytesMax } = this.limits;
-    this.measure();
+    if (Number.isFinite(this.limits.bytesMax)) this.measure();
     this.collectFillers(isDiskLow);
-    const surplus = this.listSurplus(Math.min(bytesMax, isDiskLow ? lowDiskBytesMax : bytesMax));
-    for (const sandbox of surplus.take(REMOVED_AT_ONCE)) this.remove(sandbox);
+    for (const sandbox of this.listSurplus().take(REMOVED_AT_ONCE)) this.remove(sandbox);
+  }
+
+  private measure(): void {
+    if (this.clock.monotonicMs() < this.measureAtMs || this.unmeasured.size === 0) return;
+    const names = [...this.unmeasured].slice(0, MEASURED_AT_ONCE);
+    // No other measurement begins until this one has answered.
+    this.measureAtMs = Number.POSITIVE_INFINITY;
+    this.processes.measureSandboxes(names, (sizes) => {
+      for (const name of names) {
+        // The directory was removed while the measurement ran.
+        if (!this.unmeasured.delete(name)) continue;
+        const kept = this.ended.get(name)!;
+        this.bytes -= kept.bytes;
+        kept.bytes = sizes.get(name) ?? 0;
+        this.bytes += kept.bytes;
+      }
+      this.measureAtMs =
+        names.length === MEASURED_AT_ONCE ? 0 : this.clock.monotonicMs() + MEASURE_MS;
+    });
   }
 
   /** Whether the sandbox of such an attempt is about to give its space back. */
@@ -254,8 +217,8 @@ export class SandboxGarbageCollector extends DirectoryCollector {
   }
 
   /** The caller removes each sandbox before it takes the next. */
-  private *listSurplus(bytesMax: number): Generator<string> {
-    const { countMax } = this.limits;
+  private *listSurplus(): Generator<string> {
+    const { countMax, bytesMax } = this.limits;
     // The size of the sandboxes that go next, once they are unused and have had their minimum
     // retention. No other sandbox is removed in their place.
     let deferredBytes = 0;

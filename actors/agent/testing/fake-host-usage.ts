@@ -12,6 +12,7 @@ export class FakeHostUsage {
   hasHealthCheck = false;
   checkError: string | undefined;
   diskError: string | undefined;
+  headroomError: string | undefined;
   /** A reading takes this long, and shows the state at its beginning. */
   readingMs = 1;
   private readonly hasGpus: boolean;
@@ -31,6 +32,7 @@ export class FakeHostUsage {
     return {
       listeningPorts: () => this.listening,
       checkDisk: () => this.diskError,
+      checkHeadroom: () => this.headroomError,
       hasHealthCheck,
       ...((hasHealthCheck || hasGpus) && { read }),
     };

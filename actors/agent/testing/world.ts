@@ -57,8 +57,6 @@ export class AgentWorld {
   acknowledges = true;
   /** What the leader reports as in use. Undefined for a leader that does not answer. */
   inUse: NumberRanges | undefined = [];
-  /** The numbers of the tasks whose artifacts the agent has reported as evicted. */
-  readonly evicted: number[] = [];
   abandon: AttemptId[] = [];
   /** The resources requested for each attempt. */
   readonly requested = new Map<string, Resources>();
@@ -75,7 +73,7 @@ export class AgentWorld {
     this.hostUsage = new FakeHostUsage(options.gpus);
     this.peer.subscribe('>', ({ subject, payload, reply }) => {
       if (subject === 'mz.agent.request.leader') this.announceLeader(reply!);
-      else if (subject === 'mz.agent.request.use') this.reportUse(payload, reply!);
+      else if (subject === 'mz.agent.request.use') this.reportUse(reply!);
       else this.receive(subject, payload);
     });
     this.storage.crashed = () => this.crash();
@@ -218,10 +216,9 @@ export class AgentWorld {
     return [...byNumber].sort(([a], [b]) => a - b).map(([, update]) => update.state);
   }
 
-  private reportUse(request: Uint8Array, reply: string): void {
+  private reportUse(reply: string): void {
     const { inUse } = this;
     if (inUse === undefined) return;
-    this.evicted.push(...(unpack(request) as { evicted: number[] }).evicted);
     this.peer.publish(reply, pack({ nowMs: this.clock.wallMs(), inUse, live: inUse }));
   }
 

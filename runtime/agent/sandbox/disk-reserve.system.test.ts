@@ -7,8 +7,8 @@ import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 
 const script = `
-  import { appendFileSync, globSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-  import { adjustReserve, checkDisk, freeDisk } from ${JSON.stringify(join(import.meta.dirname, 'disk-reserve.ts'))};
+  import { appendFileSync, globSync, lutimesSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+  import { adjustReserve, checkDisk, checkHeadroom, freeDisk } from ${JSON.stringify(join(import.meta.dirname, 'disk-reserve.ts'))};
   import { openFileStorage } from ${JSON.stringify(join(import.meta.dirname, '../../storage/files.ts'))};
   const data = process.cwd();
   const show = () => console.log(globSync(['reserve', 'sandboxes/*/work']).sort().join(' '));
@@ -16,15 +16,20 @@ const script = `
   const end = (name, code = 1) => symlinkSync(code + ' 0 0 clean', 'sandboxes/' + name + '/run.1/exit');
   const fill = () => { try { appendFileSync('sandboxes/large/work/x', Buffer.alloc(2 ** 24)); } catch {} };
   await start();
-  for (const name of ['large', 'small']) {
+  for (const name of ['earlier', 'large', 'small']) {
     for (const part of ['/work', '/run.1']) mkdirSync('sandboxes/' + name + part, { recursive: true });
     symlinkSync('0 0 0', 'sandboxes/' + name + '/run.1/started');
   }
   end('small');
+  end('earlier');
+  writeFileSync('sandboxes/earlier/work/x', Buffer.alloc(2 ** 21));
+  for (const part of ['work', 'run.1/exit']) lutimesSync('sandboxes/earlier/' + part, 1, 1);
+  console.log(checkHeadroom(data) ?? 'space');
   fill();
   await start();
   writeFileSync('journal', 'fits');
   fill();
+  console.log(checkHeadroom(data).split(':')[0]);
   await start();
   end('large', 0);
   await start();
@@ -63,11 +68,13 @@ it('a full disk frees the reserve, and then the files of the failed task that fi
       .split('\n'),
   ).toEqual([
     'reserve',
-    'large small',
-    'large small',
-    'large small',
-    'small',
-    'reserve small',
+    'space',
+    'earlier large small',
+    'the disk is nearly full',
+    'earlier large small',
+    'earlier large small',
+    'earlier small',
+    'reserve earlier small',
     'the disk is full',
     'saved',
   ]);

@@ -18,11 +18,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { JOURNAL_FILE } from '#actors/agent/checkpoint/journal.ts';
 import type { Logger } from '#actors/ports/actor.ts';
 import { MIB } from '#protocol/core/units.ts';
+import { measureDiskSpace } from '../host/disk-space.ts';
 import { measureDirectories } from '../host/disk-usage.ts';
 import { removeDirectories } from '../host/remove-directories.ts';
 import { runProgram } from '../wrapper/launcher.ts';
 import { getWorkDirectory, listSandboxes } from './layout.ts';
-import { findStarted, readEnd } from './runs.ts';
+import { findStarted, readEnd, readSandboxEndMs } from './runs.ts';
 
 const RESERVE_BYTES = 4 * MIB;
 const FULL_BELOW_BYTES = MIB;
@@ -32,6 +33,9 @@ const LAUNCH_INODES_MIN = 32;
 const RETRY_MS = 1000;
 /** Limits the length of du's command line. */
 const MEASURED_MAX = 1000;
+
+/** The wall time at which `adjustReserve` last found the headroom free. */
+let hadSpaceAtMs: number | undefined;
 
 /**
  * Deletes the reserve if the disk is full, or creates it if there is space. Call periodically with
@@ -43,7 +47,11 @@ export function adjustReserve(data: string): void {
   // Random bytes, because zeros take no space on a compressing file system.
   else if (bytes > 3 * RESERVE_BYTES && !existsSync(path))
     writeFileSync(path, randomBytes(RESERVE_BYTES), { mode: 0o600 });
-  preallocate(join(data, 'state', JOURNAL_FILE));
+  const journal = join(data, 'state', JOURNAL_FILE);
+  if (measureDiskSpace(data).spareBytes > 0) hadSpaceAtMs = Date.now();
+  // The disk may have filled while no agent ran.
+  hadSpaceAtMs ??= statSync(journal, { throwIfNoEntry: false })?.mtimeMs;
+  preallocate(journal);
 }
 
 /** The inode of the journal, and its size in MiB, at the last `preallocate`. */
@@ -62,8 +70,9 @@ function preallocate(journal: string): void {
 }
 
 /**
- * If a task has consumed the reserve too, deletes the files of failed attempts, largest first. Their
- * exit statuses are kept. No leader can say now what is in use, so the results of a success stay.
+ * If the reserve is consumed too, deletes the files of the attempts that have failed since the disk
+ * last had space, largest first. Their exit statuses are kept. An attempt that has failed earlier has
+ * not filled the disk, and its files stay like those of a success.
  */
 export async function freeDisk(data: string, sandboxes: string, log: Logger): Promise<void> {
   const isFull = () => freeBytes(data) < FULL_BELOW_BYTES;
@@ -71,7 +80,7 @@ export async function freeDisk(data: string, sandboxes: string, log: Logger): Pr
   if (!isFull() || !existsSync(sandboxes)) return;
   const ended = listSandboxes(sandboxes)
     .slice(-MEASURED_MAX)
-    .filter((name) => hasFailed(join(sandboxes, name)));
+    .filter((name) => hasFailedInShortage(join(sandboxes, name)));
   if (ended.length === 0) return;
   const getWork = (name: string) => getWorkDirectory(`${resolve(sandboxes)}/${name}`);
   const sizes = await new Promise<ReadonlyMap<string, number>>((measured) =>
@@ -111,10 +120,23 @@ export function checkDisk(sandboxes: string): string | undefined {
   }
 }
 
-function hasFailed(sandbox: string): boolean {
+/** See `HostUsage.checkHeadroom`. */
+export function checkHeadroom(sandboxes: string): string | undefined {
+  try {
+    const { freeBytes, headroomBytes } = measureDiskSpace(sandboxes);
+    if (freeBytes >= headroomBytes) return undefined;
+    return `the disk is nearly full: free some space for ${sandboxes}, or keep less output (the agent's --output-mib and --output-days)`;
+  } catch {
+    // `checkDisk` reports a disk that cannot be read.
+    return undefined;
+  }
+}
+
+function hasFailedInShortage(sandbox: string): boolean {
   const started = findStarted(sandbox);
   const end = started && readEnd(started.run)?.end;
-  return end !== undefined && !(end.kind === 'exited' && end.exitCode === 0);
+  if (end === undefined || (end.kind === 'exited' && end.exitCode === 0)) return false;
+  return (readSandboxEndMs(sandbox) ?? 0) >= (hadSpaceAtMs ?? 0);
 }
 
 /**

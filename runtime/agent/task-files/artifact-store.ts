@@ -29,7 +29,6 @@ import { isFull, toFileError } from '../file-readers/file-errors.ts';
 import { readChunk } from '../file-readers/operations.ts';
 import type { Read } from '../file-readers/reader-pool.ts';
 import { readWholeFiles } from '../file-readers/whole-files.ts';
-import { measureDirectories } from '../host/disk-usage.ts';
 import { checkDisk } from '../sandbox/disk-reserve.ts';
 import { groupIntoBatches, readBatch } from './chunks.ts';
 import { forEachConcurrently, OUTAGE_TIMEOUT_MS, withRetries } from './client.ts';
@@ -164,7 +163,6 @@ export class ArtifactStore {
           .filter(parseSubmission)
           .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10)),
       readEndMs: (name) => statSync(join(root, name), { throwIfNoEntry: false })?.mtimeMs,
-      measure: (names, done) => measureDirectories(root, names, done, (name) => [join(root, name)]),
       remove: (name) => void rm(join(root, name), everything).catch(warn),
     };
   }
