@@ -23,7 +23,7 @@ export async function startLoad(shell: Shell, clientPorts: number[]) {
     command: `'${process.execPath}' -e 'http.createServer((_, r) => r.end(String(process.pid))).listen(process.env.PORT0)'`,
     resources: { cpus: 0.1, mem: 128, ports: 1 },
     readinessCheck: { http: { path: '/' } },
-    // Otherwise a leader of release 1.4 moves it if a busy host takes over 10 s to restart its agent.
+    // Otherwise the leader moves it if a busy host takes over 40 s to restart its agent.
     singleton: true,
     listen,
   };

@@ -69,9 +69,8 @@ const VALUES: Record<string, Partial<ServiceInput>> = {
 export const AGENTS = 2;
 
 /**
- * Services whose files omit or write defaults, and never change. They are `per-agent`, because in a
- * rollback the leader is of release 1.4, which moves any other instance if a busy host takes over
- * 10 s to restart its agent.
+ * Services whose files omit or write defaults, and never change. They are `per-agent`, because the
+ * leader moves any other instance if a busy host takes over 40 s to restart its agent.
  */
 export class UnchangedServices {
   private readonly shell: Shell;
