@@ -1,10 +1,12 @@
 /** Whole clusters in which the hosts with NATS servers lose routes, and other hosts reach them all. */
+
 import { expect, test } from 'vitest';
 import { RequestMultiplexer } from '#actors/client/request-multiplexer.ts';
 import { followLeadingMaster } from '#actors/client/server-selector.ts';
 import { SessionClient } from '#actors/client/session/session-client.ts';
 import { NatsLink } from '#actors/framework/sdk/nats-link.ts';
 import type { Ports } from '#actors/ports/actor.ts';
+import { listServerProblems } from '#actors/testing/server-problems.ts';
 import { pack } from '#protocol/core/codec.ts';
 import { makeAgentNode } from './nodes/agent.ts';
 import { makeCoordNode } from './nodes/coord.ts';
@@ -178,11 +180,11 @@ test('the leader warns once of a route that both hosts report, until the reports
     expect(request(endpoint, {})?.problems).toContainEqual(
       expect.objectContaining({ object: 'route/a/c' }),
     );
-  expect(request('cluster.state', {})?.warnings).toEqual([
+  expect(listServerProblems(request('cluster.state', {}))).toEqual([
     expect.stringContaining('hosts a and c'),
   ]);
   world.runForMs(5000);
-  expect(request('cluster.state', {})?.warnings).toEqual([]);
+  expect(listServerProblems(request('cluster.state', {}))).toEqual([]);
 });
 
 test('an agent that can only send gives up its launch, and returns after the repair', () => {

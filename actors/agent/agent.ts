@@ -100,7 +100,6 @@ export class AgentActor implements Actor {
       compactBytes: this.timing.journalCompactBytes,
       cipher: new RecordCipher(seal),
     });
-    if (known?.clusterVersion !== undefined) this.journal.setClusterVersion(known.clusterVersion);
     // A new agent ignores the journal of a previous id; `start` kills those processes as orphans.
     this.replayed = known && this.journal.recover();
 
@@ -203,7 +202,6 @@ export class AgentActor implements Actor {
         this.updates.restartRetries(!complete);
       },
       stateChanged: () => this.presence.changed(),
-      onClusterVersion: (version) => this.journal.setClusterVersion(version),
       onPing: (nextInMs) => this.presence.expectPing(nextInMs),
       settleAttempts: () => this.shutdown?.begin(),
       listEndingInstances: () => this.shutdown?.stopper?.listForMaster(),

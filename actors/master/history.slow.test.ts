@@ -8,6 +8,7 @@ import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';
 import type { SaveCallback } from '../ports/actor.ts';
 import type { HistoryChange } from '../ports/history-store.ts';
+import { listServerProblems } from '../testing/server-problems.ts';
 import type { FakeAgent } from './testing/fake-agent.ts';
 import { type RunningMaster, SmallCluster } from './testing/small-cluster.ts';
 
@@ -160,7 +161,7 @@ test('a leader that lacks idempotency keys rejects only keyed requests until the
     code: 'NO_HISTORY',
     message: expect.stringContaining('--accept-loss'),
   });
-  expect(cluster.ask('cluster.state', {}).warnings).toHaveLength(1);
+  expect(listServerProblems(cluster.ask('cluster.state', {}))).toHaveLength(1);
   past({ idempotencyKey: `${AUTOMATIC_KEY_PREFIX}1` });
   expect(counted()).toBe(512);
   master('m3', first.history);

@@ -184,15 +184,11 @@ async function runInBulk(
     const replies: TaskReplies['bulk'][] = [];
     for (const filter of filters)
       replies.push(
-        await connection
-          .call('task.bulk', { do: action, ...filter, ...(await fields()), ...more }, BULK_REQUEST)
-          .catch((error) => {
-            if (error.code !== 'UNKNOWN_FIELD' || options.cause === undefined) throw error;
-            throw new MesozooError(
-              'NOT_FINALIZED',
-              '--cause: the leading master runs release 1.4, which does not know why a task is held: complete the upgrade, or name the tasks',
-            );
-          }),
+        await connection.call(
+          'task.bulk',
+          { do: action, ...filter, ...(await fields()), ...more },
+          BULK_REQUEST,
+        ),
       );
     return replies;
   };

@@ -248,12 +248,7 @@ export function listTaskPages(connection: Pick<Connection, 'call'>, filter: Task
 }
 
 function readTaskPage(connection: Connection, request: TaskFilter): Promise<TaskReplies['list']> {
-  return connection.call('task.list', request, LONG_REPLY).catch((error) => {
-    // A leader of release 1.4 refuses this field.
-    if (error.code !== 'BAD_REQUEST' || !request.fields?.includes('holdCause')) throw error;
-    const fields = request.fields.filter((field) => field !== 'holdCause');
-    return readTaskPage(connection, { ...request, fields });
-  });
+  return connection.call('task.list', request, LONG_REPLY);
 }
 
 /**

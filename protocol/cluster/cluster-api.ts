@@ -84,8 +84,6 @@ export interface ClusterState {
   readonly frameworks: readonly FrameworkView[];
   /** The most severe first. */
   readonly problems: readonly Problem[];
-  /** The texts of the servers' problems. `mesozoo upgrade` of release 1.4 waits until there are none. */
-  readonly warnings?: readonly string[];
   /** Submitted tasks by state. */
   readonly tasks: Readonly<Record<TaskState, number>>;
   readonly coords: readonly {

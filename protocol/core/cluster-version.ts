@@ -1,6 +1,6 @@
 /**
  * The cluster version, and the features that depend on it
- * (docs/design/hosts.md#the-cluster-version). It is a minor release such as `1.4`: no older release
+ * (docs/design/hosts.md#the-cluster-version). It is a minor release such as `1.5`: no older release
  * runs in the cluster any more, so that release's formats may be written. It is the data of the
  * znode `/mesozoo`, and only `mesozoo upgrade finalize` raises it.
  */
@@ -18,7 +18,7 @@ export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
  * finalized: each feature with the cluster version from which it may be used. A row is deleted when
  * no peer of that release is supported any more.
  */
-const features = { encryptedVariables: '1.5' } as const;
+const features = {} as const satisfies Record<string, typeof LATEST_CLUSTER_VERSION>;
 export type Feature = keyof typeof features;
 
 export function isFeatureEnabled(feature: Feature, clusterVersion: string): boolean {

@@ -89,11 +89,8 @@ export type CatalogEntry = Checked<typeof catalogEntry>;
 
 /** The state of an agent's proxy. */
 export const proxyReport = record({
-  /**
-   * Equal for agents that share a proxy, and empty while none runs. A proxy of release 1.1 has none,
-   * and an agent of release 1.4 still passes its reports on.
-   */
-  proxyId: optional(text(64)),
+  /** Equal for agents that share a proxy, and empty while none runs. */
+  proxyId: text(64),
   /** The ids of the endpoints that have left the catalog, and whose work postpones their signal. */
   draining: list(text(128)),
   /** The number of such requests and connections. */

@@ -21,7 +21,7 @@ import type { ProxyStatus } from '#actors/ports/service-proxy.ts';
 import { reservePort } from '#tests/support/nats-server.ts';
 import { isGone, readStat } from '../agent/linux/proc.ts';
 import { createLogger } from '../basics/log.ts';
-import { connectToProxy, proxyFiles, readCatalog, stopProxy } from './control.ts';
+import { connectToProxy, readCatalog, stopProxy } from './control.ts';
 import { ProxyClient } from './proxy-client.ts';
 import { buildEntry, fetchText, host, listen } from './testing/fixture.ts';
 
@@ -114,22 +114,6 @@ it('is replaced when an agent speaks a newer protocol', async () => {
   (await connectToProxy(directory))!.end('{"type":"status","format":99}\n');
   await expectExit(pid);
   await expect.poll(() => get()).toBe('ok');
-});
-
-it('replaces a proxy of release 1.1, whose status has no id', async () => {
-  mkdirSync(directory);
-  const report = { draining: [], awaited: [], errors: [], requests: [] };
-  const program = `fs.writeFileSync('proxy.pid', String(process.pid));
-    net.createServer((socket) => socket.write(process.argv[1] + '\\n')).listen('${proxyFiles.socket}', console.log);`;
-  const status = JSON.stringify({ epoch: 1, revision: 1, report });
-  const old = spawn(process.execPath, ['-e', program, status], { cwd: directory });
-  onTestFinished(() => void old.kill());
-  await once(old.stdout, 'data');
-  const agent = startAgent();
-  agent.apply(1, 1, await serve('ok'));
-  await expectExit(old.pid!);
-  await agent.expectStatus({ revision: 1 });
-  expect(await get()).toBe('ok');
 });
 
 it('replaces a proxy that hangs', async () => {

@@ -134,12 +134,6 @@ export class ProxyClient implements ServiceProxy {
         return;
       }
       if (!isProxyStatus(status)) return this.log.warn('ignoring an invalid status of the proxy');
-      // A proxy outlives upgrades. One without an id does not wait for busy connections when an
-      // instance stops, so `supervise` must start ours in its place.
-      if (status.report.proxyId === undefined)
-        return this.log.warn('replacing the service proxy of an old release', {
-          isKilled: killProxy(this.directory),
-        });
       this.backoffMs = 0;
       for (const { port, message: reason } of status.report.errors)
         if (!this.loggedErrors.some((logged) => logged.port === port))

@@ -136,7 +136,12 @@ fuzz({
       {
         epoch: 1,
         revision: 2,
-        report: { draining: ['a'], errors: [{ port: 80, message: 'no' }], requests: [] },
+        report: {
+          proxyId: 'p',
+          draining: ['a'],
+          errors: [{ port: 80, message: 'no' }],
+          requests: [],
+        },
       },
     ],
     parse(bytes) {

@@ -1,4 +1,5 @@
 /** A tree with every kind of system record, and a master that recovers from a damaged copy of it. */
+
 import assert from 'node:assert/strict';
 import { web } from '#actors/framework/services/testing/service-cluster.ts';
 import { MemoryHistory } from '#actors/framework/tasks/history/memory-store.ts';
@@ -6,6 +7,7 @@ import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
 import { TestFramework } from '#actors/framework/testing/test-framework.ts';
 import type { FakeAgent } from '#actors/master/testing/fake-agent.ts';
 import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
+import { listServerProblems } from '#actors/testing/server-problems.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { encode } from '#protocol/core/codec.ts';
 
@@ -104,7 +106,7 @@ export function recover(znodes: Znodes) {
   run(3500);
   // This master has an empty history.
   ask('task.history', { acceptLoss: true });
-  return { cluster, agent, run, ask, warnings: () => ask('cluster.state').warnings as string[] };
+  return { cluster, agent, run, ask, warnings: () => listServerProblems(ask('cluster.state')) };
 }
 
 /** Takes every record through the rest of its life, and throws unless a new task still runs. */

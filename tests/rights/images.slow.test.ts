@@ -1,5 +1,7 @@
 /** The permission `docker` for tasks, schedules and frameworks. */
+
 import { expect, test } from 'vitest';
+import { listServerProblems } from '#actors/testing/server-problems.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
 import { group, launch, task } from '../mesos/scheduler/frameworks.ts';
 import { MultiUserCluster, request } from './multi-user-cluster.ts';
@@ -74,7 +76,7 @@ test('after a revocation, what runs goes on, and the rest waits for the grant', 
       summary: expect.stringContaining('grant ada docker'),
     });
   expect(JSON.stringify(users.ask('ada', 'cron.run', { name: 'job' }))).toContain('ada docker');
-  expect(users.do('local', 'cluster.state').warnings).toEqual([]);
+  expect(listServerProblems(users.do('local', 'cluster.state'))).toEqual([]);
   expect(listDenials(users)).toEqual([
     expect.stringMatching(/^schedule job, task 1, task 2, task 3, task 5 will not/),
   ]);

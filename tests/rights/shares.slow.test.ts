@@ -1,5 +1,7 @@
 /** No user can fill a table that all share. Each table here holds 20 entries: a share is 10. */
+
 import { describe, expect, test } from 'vitest';
+import { listServerProblems } from '#actors/testing/server-problems.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Json } from '../mesos/http-response.ts';
@@ -153,7 +155,9 @@ describe.each(tables)('$what', ({ what, limit = 20, add, remove, change }) => {
     const message = expect.stringMatching(`ada has used .* ${what}`);
     const problem = expect.objectContaining({ code: 'TABLE_FILLING', owner: 'ada', message });
     const expected = { problems: expect.arrayContaining([problem]) };
-    expect(users.do('eve', 'cluster.state')).toMatchObject({ ...expected, warnings: [] });
+    const state = users.do('eve', 'cluster.state');
+    expect(state).toMatchObject(expected);
+    expect(listServerProblems(state)).toEqual([]);
     expect(users.do('eve', 'cluster.overview')).toMatchObject(expected);
     expectReserve(users, add, limit);
   });

@@ -137,13 +137,6 @@ export class Journal {
     this.storage.replace(JOURNAL_FILE, content, throwOnFailure);
   }
 
-  /** Has the next turn rewrite the journal if it contains variables that can now be encrypted. */
-  setClusterVersion(clusterVersion: string): void {
-    const { cipher } = this.options;
-    if (cipher.setClusterVersion(clusterVersion) && cipher.hasSeenClearRecord)
-      this.compactAtBytes = 0;
-  }
-
   private encode(record: JournalRecord): Uint8Array {
     return frame(encodeRecord(hasTask(record) ? this.options.cipher.encrypt(record) : record));
   }

@@ -67,7 +67,6 @@ export interface RegistrationDeps extends Pick<Ports, 'clock' | 'log' | 'random'
     complete: boolean,
   ) => void;
   readonly stateChanged: () => void;
-  readonly onClusterVersion: (clusterVersion: string) => void;
   readonly onPing: (nextInMs: number | undefined) => void;
   readonly settleAttempts: () => void;
   /** Returns the instances of services that a shutdown waits for. */
@@ -385,7 +384,6 @@ export class Registration {
     const { clusterVersion: known = OLDEST_CLUSTER_VERSION } = this.identity;
     if (!isOlderMinorRelease(known, clusterVersion)) return;
     this.identity = { ...this.identity, format: formatVersions.agentFiles, clusterVersion };
-    this.deps.onClusterVersion(clusterVersion);
     // A newer epoch may be on its way to disk, and must not be overwritten.
     saveIdentity(this.deps.storage, { ...this.identity, epoch: this.highestEpoch }, () => {
       this.deps.log.info('cluster version stored', { clusterVersion });

@@ -1,6 +1,8 @@
 /** Each run fails a leader at a later commit, while a commit holds only one record. */
+
 import { expect, test } from 'vitest';
 import { isLong } from '#tests/long-form.ts';
+import { listServerProblems } from '../../testing/server-problems.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
@@ -52,7 +54,7 @@ function failAtCommit(failAt: number): number {
       crashes: cluster.crashes,
       states: ids.map((id) => cluster.get(id).state),
       started: agent.started.length,
-      warnings: cluster.ask('cluster.state', {}).warnings,
+      warnings: listServerProblems(cluster.ask('cluster.state', {})),
       agents: cluster.ask('cluster.state', {}).agents,
     },
     `after a failure at commit ${failAt}`,

@@ -49,9 +49,6 @@ const storedSuspicion = z.object({
   example: z.string(),
   /** The numbers of the tasks that their failure here has ended. */
   failedTasks: z.array(z.string()).default([]),
-  /** Release 1.4 requires these two counts, and names the host by the second. */
-  succeeded: z.number().default(SUCCESSES_MIN),
-  evidence: z.number().default(FAILURES_MIN),
 });
 
 /** The failures of one owner's tasks on one host, since the last success there. */

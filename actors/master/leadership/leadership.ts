@@ -8,7 +8,6 @@
  */
 
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
-import { formatProblem, isServerProblem } from '#protocol/cluster/problems.ts';
 import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import type { RequestId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
@@ -194,7 +193,6 @@ export class Leadership implements ServingLeadership {
       bundledOwner: this.bundledOwner,
       recoveredLaunches: deps.recoveredLaunches,
       done: () => {
-        cipher.setClusterVersion(this.kernel.clusterVersion.current);
         this.migration.run(() =>
           this.bundled.recover(this.createLaunchRecovery(), () => this.begin()),
         );
@@ -259,7 +257,6 @@ export class Leadership implements ServingLeadership {
   }
 
   clusterState(): Omit<ClusterState, 'coords'> {
-    const problems = this.kernel.problems.list();
     return {
       cluster: this.deps.options.cluster,
       clusterVersion: this.kernel.clusterVersion.current,
@@ -267,8 +264,7 @@ export class Leadership implements ServingLeadership {
       agents: this.kernel.agents.listViews(),
       hosts: this.kernel.hosts.list(),
       frameworks: this.kernel.frameworks.listViews(),
-      problems,
-      warnings: problems.filter(isServerProblem).map(formatProblem),
+      problems: this.kernel.problems.list(),
       tasks: this.bundled.countByState(),
     };
   }
@@ -385,20 +381,15 @@ export class Leadership implements ServingLeadership {
     );
     kernel.joinedHosts.begin((delivery, host) => kernel.inbox.receive(delivery, host));
     this.encryptClearRecords();
-    kernel.clusterVersion.follow(kernel.client, () => {
-      kernel.registration.closeOutdatedAgents();
-      if (this.deps.cipher.setClusterVersion(kernel.clusterVersion.current))
-        this.encryptClearRecords();
-    });
+    kernel.clusterVersion.follow(kernel.client, () => kernel.registration.closeOutdatedAgents());
     // Runs the first tick soon, for deadlines that expired while there was no leader.
     this.scheduleTick(false);
     this.deps.master.onRecovered();
   }
 
-  /** Rewrites what was stored before the upgrade to 1.5 was finalized. The next leader resumes it. */
+  /** Rewrites what a release up to 1.4 has stored in the clear. The next leader resumes it. */
   private encryptClearRecords(): void {
-    const { isEnabled, hasSeenClearRecord } = this.deps.cipher;
-    if (!isEnabled || !hasSeenClearRecord) return;
+    if (!this.deps.cipher.hasSeenClearRecord) return;
     const { launches, log } = this.kernel;
     log.info('encrypting the stored variables');
     for (const launch of launches.all())

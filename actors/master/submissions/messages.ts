@@ -20,7 +20,7 @@ const messages = {
   handled: {
     from: integer(),
     digests: list(anyText),
-    /** Since 1.5: the copies that these standbys have forwarded in doubt are late ones. */
+    /** The copies that these standbys have forwarded in doubt are late ones. */
     late: optional(list(record({ standby: anyText, digest: anyText }))),
   },
   /** A standby has `count` copies of this request left after the receipts before `position`. */
@@ -28,9 +28,8 @@ const messages = {
     position: integer(),
     count: integer(1),
     /**
-     * Since 1.5: the copies are in doubt. The outer `position` is then 0, for which a leader of 1.4
-     * refuses them. If they may have followed their receipts at once, `ageMs` is the time for which
-     * the standby has had such receipts.
+     * The copies are in doubt, and the outer `position` is unused. If they may have followed their
+     * receipts at once, `ageMs` is the time for which the standby has had such receipts.
      */
     doubt: optional(record({ position: integer(), standby: anyText, ageMs: optional(integer()) })),
     digest: anyText,

@@ -1,6 +1,5 @@
 /** NATS delivers a request to the masters at different times, or to only one of them. */
 import { describe, expect, test } from 'vitest';
-import { pack, unpack } from '#protocol/core/codec.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Fate } from '#simulation/network/server.ts';
 import { readDropped, start, task } from './testing/masters.ts';
@@ -149,31 +148,6 @@ describe('a standby has missed a request, and the leader an equal one just after
     setRoute('new', { delayMs: 50 });
     publish('same', 1, FLOW_PAUSE_MS);
     expect([count('same'), countHeld('same')]).toEqual([12, 1]);
-  });
-});
-
-describe('beside a master of release 1.4', () => {
-  /** That release knows neither field, and ignores what it does not know. */
-  function removeNewFields({ masters }: ReturnType<typeof start>) {
-    for (const { transport } of masters) {
-      const publish = transport.publish.bind(transport);
-      transport.publish = (subject, payload, ...rest) => {
-        if (subject !== 'mz.submissions.all') return publish(subject, payload, ...rest);
-        const { doubt: _doubt, late: _late, ...known } = unpack(payload) as Record<string, unknown>;
-        publish(subject, pack(known), ...rest);
-      };
-    }
-  }
-
-  test('a forwarded late copy does not run, and what the leader has missed does', () => {
-    const started = startWithRoutes();
-    const { publish, count, countHeld, setRoute } = started;
-    removeNewFields(started);
-    setRoute('m2', { delayMs: 100 });
-    publish('late', 1, 200);
-    setRoute('m1', 'lose');
-    publish('missed', 2, FLOW_PAUSE_MS);
-    expect([count('late'), countHeld('late'), count('missed')]).toEqual([1, 0, 2]);
   });
 });
 

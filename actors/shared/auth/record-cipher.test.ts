@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import { createCipher } from '../../testing/cipher.ts';
-import { measureEncrypted, RecordCipher } from './record-cipher.ts';
-import { Seal } from './seal.ts';
+import { measureEncrypted } from './record-cipher.ts';
 
 const environment = { variables: [{ name: 'A', value: 'CANARY' }] };
 const records: Record<string, object> = {
@@ -34,11 +33,4 @@ test('a record without private fields is stored as it is', () => {
 test('the task of a service is recognized without the key', () => {
   const request = { env: { A: 'CANARY', MESOZOO_SERVICE: 'web' }, labels: { service: 'web' } };
   expect(findServiceName(createCipher().encrypt(request) as never)).toBe('web');
-});
-
-test('nothing is encrypted while release 1.4 may have to read it', () => {
-  const cipher = new RecordCipher(new Seal('system:secret'));
-  expect(cipher.setClusterVersion('1.4')).toBe(false);
-  expect(cipher.encrypt(records.env!)).toBe(records.env);
-  expect(cipher.keyDigest('digest')).toBe('digest');
 });

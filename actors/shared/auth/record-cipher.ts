@@ -3,15 +3,12 @@
  * and decrypts them when it is read. They are stored together in the record's field `encrypted`.
  */
 
-import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { hasPrivateFields, restorePrivateFields, splitPrivateFields } from './private-fields.ts';
 import { measureSealedText, type Seal } from './seal.ts';
 
 export class RecordCipher {
-  /** False until the upgrade is finalized, because release 1.4 would run tasks without variables. */
-  isEnabled = false;
-  /** Whether a record was read or written with its private fields in the clear. */
+  /** Whether a record was read with its private fields in the clear, as releases up to 1.4 wrote them. */
   hasSeenClearRecord = false;
   private readonly seal: Seal;
   /** Consecutive tasks often have the same variables. */
@@ -21,21 +18,10 @@ export class RecordCipher {
     this.seal = seal;
   }
 
-  /** Returns true if this has enabled the encryption. */
-  setClusterVersion(clusterVersion: string): boolean {
-    if (this.isEnabled) return false;
-    this.isEnabled = isFeatureEnabled('encryptedVariables', clusterVersion);
-    return this.isEnabled;
-  }
-
   /** Returns the record as it is to be stored: itself, if there is nothing to encrypt. */
   encrypt<Value extends object>(record: Value): Value {
     const { rest, fields } = splitPrivateFields(record);
     if (fields.length === 0) return record;
-    if (!this.isEnabled) {
-      this.hasSeenClearRecord = true;
-      return record;
-    }
     const text = JSON.stringify(fields);
     if (this.last?.text !== text) this.last = { text, encrypted: this.seal.sealText(text) };
     return { ...rest, encrypted: this.last.encrypted };
@@ -61,7 +47,7 @@ export class RecordCipher {
 
   /** Returns the stored form of a request's hash, against which nobody can test a guessed password. */
   keyDigest(digest: string): string {
-    return this.isEnabled ? this.seal.deriveName(`digest ${digest}`) : digest;
+    return this.seal.deriveName(`digest ${digest}`);
   }
 }
 

@@ -97,18 +97,6 @@ test('--search sends its query, and is rejected if empty or combined with other 
   expect(getRequests(cluster, 'task.bulk')).toEqual([{ do: 'hold', search: 'sim owner:me' }]);
 });
 
-test('--cause names the remedy if a leader of release 1.4 refuses it', async () => {
-  const cluster = createCluster([]);
-  cluster.replies['task.bulk'] = () => {
-    throw new MesozooError('UNKNOWN_FIELD', 'unknown field "cause"');
-  };
-  for (const action of ['release', 'kill'])
-    expect(await cluster.run(action, '--cause', 'repeat')).toMatchObject({
-      exitCode: 1,
-      stderr: expect.stringContaining('complete the upgrade, or name the tasks'),
-    });
-});
-
 test('kill prints the number, name and new state of each task', async () => {
   const cluster = new FakeCluster();
   cluster.replies['task.get'] = ({ taskId }) =>

@@ -206,9 +206,7 @@ function signalTask(pid: number, signal: NodeJS.Signals): void {
 /** Returns the fields that launch-task.pl reads. */
 function encodeRequest({ argv, env, cwd, umask, limits, prolog, epilog, gpus }: TaskSpec): string {
   const nodeLimits = limits.includes('') ? readLimits(env[WRAPPER_VARIABLE]) : [];
-  // The default serves a job that release 1.1 has queued, which has only that list.
-  const select = (ids = env[GPUS_VARIABLE]) =>
-    gpus?.map((position) => ids?.split(',')[position]).join();
+  const select = (ids?: string) => ids && gpus?.map((position) => ids.split(',')[position]).join();
   const gpuVariables = gpus !== undefined && {
     CUDA_VISIBLE_DEVICES: select(env[GPUS_VARIABLE]),
     CUDA_DEVICE_ORDER: 'PCI_BUS_ID',

@@ -161,8 +161,6 @@ class Attachment:
     def __init__(self, requester: Requester, reply: dict[str, Any]) -> None:
         self.attempt_id: str = reply["attemptId"]
         self.is_lost = False
-        # The agent answers, but not on the channel. Release 1.4 ignores a `connect` to a socket.
-        self.is_ignored = False
         self._connection = requester.connection
         self._subject = reply["subject"]
         self._inbox = create_inbox(self._connection, self._subject)
@@ -172,7 +170,6 @@ class Attachment:
         self._outbox: deque[dict[str, Any]] = deque()
         self._has_output = asyncio.Event()
         self._silent_ticks = 0
-        self._ignored_heartbeats = 0
 
     @classmethod
     async def open(cls, requester: Requester, task_id: str) -> Self | None:
@@ -273,17 +270,13 @@ class Attachment:
         if (channel := self._channel) is None or channel.is_closed:
             return
         if message.get("channel") == channel.number:
-            self._ignored_heartbeats = 0
             channel.receive(message)
-        elif message["type"] == "revoked":
+        elif message["type"] == "revoked" or (
+            message["type"] == "agentHeartbeat"
+            and self._socket is None
+            and message["input"] != "open"
+        ):
             self._lose()
-        elif message["type"] == "agentHeartbeat":
-            if self._socket is None and message["input"] != "open":
-                self._lose()
-            self._ignored_heartbeats = 0 if channel.is_open else self._ignored_heartbeats + 1
-            if self._ignored_heartbeats * _TICKS_PER_HEARTBEAT > _TIMEOUT_TICKS:
-                self.is_ignored = True
-                self._lose()
 
     def _lose(self) -> None:
         self.is_lost = True

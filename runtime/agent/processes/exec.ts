@@ -49,7 +49,6 @@ export class WrapperExecProcess implements ExecProcess {
   private isPaused = false;
   private isKilled = false;
   private isResumable = false;
-  private isResumed = false;
   private hasEnded = false;
   private isDetached = false;
 
@@ -106,7 +105,6 @@ export class WrapperExecProcess implements ExecProcess {
     const resumed = spec.resumption && (await resumeWrapper(task.getRun(), spec.resumption));
     const socket = resumed ?? (await startWrapper(await task.buildRequest(), spec));
     this.isResumable = spec.resumption !== undefined;
-    this.isResumed = resumed !== undefined;
     this.socket = socket;
     socket.on('data', (bytes: Buffer) => this.onData(bytes));
     socket.on('close', () => this.reportEnd());
@@ -128,13 +126,9 @@ export class WrapperExecProcess implements ExecProcess {
   private sendInput(): void {
     const [next] = this.input;
     if (next === 'end') this.send('end');
-    if (typeof next !== 'object') return;
-    // The wrapper may have been started by the previous release, which knows only this form.
-    if (this.isResumed) this.send('input', Buffer.from(next).toString('hex'));
-    else if (this.socket?.writable) {
-      this.send('bytes', String(next.length));
-      this.socket.write(next);
-    }
+    if (typeof next !== 'object' || !this.socket?.writable) return;
+    this.send('bytes', String(next.length));
+    this.socket.write(next);
   }
 
   private send(...fields: string[]): void {

@@ -42,11 +42,6 @@ export class OutputRotator implements OutputRotation {
     this.options = options;
   }
 
-  /** Ends the previous agent's rotator, which may watch more: release 1.4 also rotated batch tasks. */
-  takeOver(): void {
-    this.send('');
-  }
-
   start(attemptId: string, keepBytes = this.options.keepBytes): void {
     this.watched.set(attemptId, keepBytes);
     this.send(formatWatch([attemptId, keepBytes]));

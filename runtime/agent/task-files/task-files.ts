@@ -166,7 +166,6 @@ export class LocalTaskFiles implements TaskFiles {
         .catch(this.warn);
     });
     this.opened = { agentId, server, subscription };
-    if (attemptIds.length > 0) this.rotation.takeOver();
     for (const attemptId of listAttemptsWithInputs(this.inputs))
       if (!attemptIds.includes(attemptId)) this.dropInputs(attemptId);
   }

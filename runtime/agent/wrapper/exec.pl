@@ -1,9 +1,9 @@
 # Part of wrapper.pl: runs an exec command inside a running task. Unlike a task, it leaves nothing on disk, and is killed
 # with all its descendants as soon as the agent closes the socket or dies. ../processes/exec.ts is the client.
 #
-# After the request, the agent sends input, `end`, `kill`, `size ROWS COLUMNS` and `signal NAME`. Input is `input HEX`,
-# or `bytes COUNT` and then these bytes; the next follows only after `t`. Each reply is a letter, a 32-bit length, and that
-# many bytes:
+# After the request, the agent sends input, `end`, `kill`, `size ROWS COLUMNS` and `signal NAME`. Input is
+# `bytes COUNT` and then these bytes, or `input HEX` from an agent of release 1.5 after a rollback; the next follows only
+# after `t`. Each reply is a letter, a 32-bit length, and that many bytes:
 #   o, e   output on stdout, on stderr
 #   t      the input was consumed
 #   x, f   the final reply: the exit status, or why the command could not be started

@@ -31,15 +31,3 @@ export function asApiError(error: unknown): ApiError {
   if (error instanceof ApiError) return error;
   throw error;
 }
-
-/**
- * During an upgrade, a page may fail over to a master of release 1.4, which lacks the requests for
- * downloads and for the quorum. `version` is that of the master that has sent `error`.
- */
-export function toApiError(error: ErrorBody, endpoint: string, version = ''): ApiError {
-  if (error.code !== 'BAD_REQUEST' || !endpoint.startsWith('page.') || !version.startsWith('1.4.'))
-    return new ApiError(error);
-  const message =
-    'the connected master runs release 1.4, which is older than this page: reload the page';
-  return new ApiError({ ...error, message });
-}

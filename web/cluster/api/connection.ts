@@ -15,7 +15,7 @@ import {
   type SocketTarget,
   sessionRequest,
 } from '../../model/relay-protocol.ts';
-import { ApiError, asApiError, toApiError } from './api-error.ts';
+import { ApiError, asApiError } from './api-error.ts';
 import { getAuthorization } from './credentials.ts';
 
 export type ConnectionState =
@@ -85,9 +85,7 @@ export function relay<Reply>(
   socket!.send(JSON.stringify(request));
   return new Promise((resolve, reject) =>
     pendingRequests.set(request.id, (reply) =>
-      reply.error === undefined
-        ? resolve(reply as Reply)
-        : reject(toApiError(reply.error, name, session.peek()?.version)),
+      reply.error === undefined ? resolve(reply as Reply) : reject(new ApiError(reply.error)),
     ),
   );
 }

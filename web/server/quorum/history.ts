@@ -44,7 +44,6 @@ const SILENCE_ERROR_MS = 1_000;
 const SERVING = 'elected.leading.serving';
 const SERVER_CHILD = /^child\.(coord|master)-/;
 
-/** A supervisor of release 1.4 reports no exits. */
 const childContext = z.object({
   lastExit: z.object({
     process: z.string().max(256),

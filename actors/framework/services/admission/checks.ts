@@ -108,7 +108,6 @@ export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
     settings,
     pins: deps.store.config.pin({ settings, request: task }),
     restartedBy: current?.restartedBy,
-    ...(spec.image && { avoidsPodman: true }),
     ...(spec.image && !spec.healthCheck && !spec.readinessCheck && { writesNoCheck: true }),
   };
   const containerUser = chooseContainerUser(deps, written, owner, service);

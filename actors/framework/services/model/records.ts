@@ -43,8 +43,6 @@ export interface Definition extends TaskTemplate {
   readonly isUnresolved?: true;
   /** Absent in a version from before release 1.2, whose image runs like a batch task's. */
   readonly containerUser?: ContainerUser;
-  /** Written for release 1.4, which keeps an image off Podman only if its version has this. */
-  readonly avoidsPodman?: true;
   /** `request.readinessCheck` is only a default, which the image's `HEALTHCHECK` replaces. */
   readonly writesNoCheck?: true;
   /** The number of the last `restart` deployment, which replaces instances that are otherwise equal. */

@@ -1,5 +1,6 @@
 /** Growth, usage and loss of a service's volumes, on a real master. */
 import { beforeEach, describe, expect, test } from 'vitest';
+import { listServerProblems } from '#actors/testing/server-problems.ts';
 import { formatProblem } from '#protocol/cluster/problems.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { BatchWork } from '../testing/batch-work.ts';
@@ -110,7 +111,7 @@ test('usage is listed, and a nearly full volume is a warning until it has grown'
   const warnings = [expect.stringContaining('web-data-0 is 85 % full')];
   expect(world.status.warnings).toEqual(warnings);
   expect(listVolumeProblems()).toEqual(warnings);
-  expect(world.call('cluster.state').warnings).toEqual([]);
+  expect(listServerProblems(world.call('cluster.state'))).toEqual([]);
   world.call('volume.grow', { name: 'web-data-0', sizeMiB: 20 });
   expect(world.status.warnings).toEqual([]);
 });

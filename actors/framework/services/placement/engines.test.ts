@@ -1,5 +1,4 @@
 import { beforeEach, expect, test } from 'vitest';
-import { treePaths } from '#protocol/znodes/paths.ts';
 import { ServiceCluster } from '../testing/service-cluster.ts';
 
 const app = { image: 'app', count: 1 };
@@ -21,29 +20,21 @@ test('a new service from an image avoids Podman, and is refused if there is noth
   expect(world.status.instances).toMatchObject([{ agentId }, { agentId }]);
 });
 
-test.each([true, false])(
-  'an instance on Podman keeps running, but restarts there only if its agent admits it; from release 1.2: %s',
-  (isOld) => {
-    const agent = world.addAgent({ docker: 'yes' });
-    world.run(500);
-    world.deploy(app);
-    const { coord } = world.cluster;
-    const path = `${treePaths.serviceVersions}/web-1`;
-    const record = JSON.parse(Buffer.from(coord.nodes.get(path)!.data).toString());
-    if (isOld)
-      coord.write('set', { path, data: JSON.stringify({ ...record, avoidsPodman: undefined }) });
-    Object.assign(agent.attributes, podman);
-    world.failOver();
-    world.run(15_000);
-    expect(`${world.status.notes}`).toContain('it runs on Podman');
-    expect([world.started.length, world.running.length]).toEqual([1, 1]);
-    world.crash(world.running[0]!);
-    world.run(60_000);
-    expect(world.running).toHaveLength(0);
-    expect(JSON.stringify(world.status)).toContain('only as tasks');
-    agent.attributes['docker.services'] = 'yes';
-    agent.register();
-    world.run(60_000);
-    expect(world.running).toHaveLength(1);
-  },
-);
+test('an instance on Podman keeps running, but restarts there only if its agent admits it', () => {
+  const agent = world.addAgent({ docker: 'yes' });
+  world.run(500);
+  world.deploy(app);
+  Object.assign(agent.attributes, podman);
+  world.failOver();
+  world.run(15_000);
+  expect(`${world.status.notes}`).toContain('it runs on Podman');
+  expect([world.started.length, world.running.length]).toEqual([1, 1]);
+  world.crash(world.running[0]!);
+  world.run(60_000);
+  expect(world.running).toHaveLength(0);
+  expect(JSON.stringify(world.status)).toContain('only as tasks');
+  agent.attributes['docker.services'] = 'yes';
+  agent.register();
+  world.run(60_000);
+  expect(world.running).toHaveLength(1);
+});

@@ -71,8 +71,7 @@ export class Archiver {
     if (this.nowMs >= this.confirmAtMs) this.confirmUse();
     this.isDropDue = this.deps.replica.writeError !== undefined;
     if (this.batch === undefined && this.nowMs >= this.nextAtMs) this.startBatch();
-    const isEncryptionDue = this.deps.bundled.cipher.isEnabled && !this.accounting.isEncrypted;
-    if (this.batch === undefined && isEncryptionDue) this.encryptPage();
+    if (this.batch === undefined && !this.accounting.isEncrypted) this.encryptPage();
   }
 
   /** Takes a task that is about to run again out of the current batch, whose record would be stale. */
@@ -116,7 +115,7 @@ export class Archiver {
     this.confirmAtMs = this.nowMs + CONFIRM_INTERVAL_MS;
     const { replica, bundled, reportUse } = this.deps;
     const position = { epoch: bundled.epoch, serial: this.serial };
-    // A replica of release 1.4 compacts only if the leader says so.
+    // A replica of release 1.5 compacts only if the leader says so.
     if (bundled.mayLead()) replica.confirmUse({ ...reportUse(), compacts: true, ...position });
   }
 

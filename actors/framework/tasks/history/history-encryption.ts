@@ -1,5 +1,5 @@
 /**
- * Encrypts the variables of the tasks that were archived before the upgrade to 1.5. The leader
+ * Encrypts the variables of the tasks that a release up to 1.4 has archived. The leader
  * archives each of them again, and the later record replaces the earlier one on every replica.
  */
 

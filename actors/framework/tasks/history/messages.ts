@@ -49,6 +49,7 @@ export const message = z.discriminatedUnion('type', [
         serial: number,
         nowMs: number,
         inUse: numberRanges,
+        /** Only release 1.5 reads this. */
         compacts: z.boolean().optional(),
       })
       .optional(),

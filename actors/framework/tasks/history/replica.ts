@@ -154,13 +154,13 @@ export class HistoryReplica {
   ): void {
     const { log } = this.ports;
     const { timeMs, fullMs, bytesMax } = this.historyLimits;
-    const { inUse, compacts } = this.use;
+    const { inUse, epoch } = this.use;
     const watermarks = this.store.summary().watermarks.concat(watermark ?? []);
     const nowMs = watermarks.some((one) => isAfterReport(one, this.use)) ? 0 : this.expiryNowMs;
     const ages = {
       nowMs,
       oldestMs: nowMs - timeMs,
-      compactBeforeMs: compacts ? nowMs - fullMs : undefined,
+      compactBeforeMs: epoch > 0 ? nowMs - fullMs : undefined,
     };
     this.writes.push(this.nowMs);
     this.start();
@@ -244,7 +244,7 @@ export class HistoryReplica {
    * use since. We ignore it while its successor reports.
    */
   private acceptUse(use: UseReport): void {
-    if (use.compacts && !this.use.compacts) this.pruneAtMs = 0;
+    if (this.use.epoch === 0) this.pruneAtMs = 0;
     if (use.epoch >= this.use.epoch || this.nowMs - this.use.atMs > PEER_EXPIRY_MS)
       this.use = { ...use, atMs: this.nowMs };
   }

@@ -55,7 +55,7 @@ export interface StoredTaskFields {
   heldBy?: string | undefined;
   /**
    * Set if the cluster has placed the hold, and then `heldBy` is unset. An active task with a cause
-   * is not held yet, but will be if it waits again. Release 1.4 drops the cause and keeps the hold.
+   * is not held yet, but will be if it waits again.
    */
   holdCause?: HoldCause | undefined;
   /** The highest priority that the owner may set, if a manager has decided it. The default is 0. */

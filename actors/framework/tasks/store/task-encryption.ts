@@ -1,4 +1,4 @@
-/** Encrypts the variables of the tasks that were written to the tree before the upgrade to 1.5. */
+/** Encrypts the variables of the tasks that a release up to 1.4 has written to the tree. */
 
 import type { BundledDeps, WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { TreeReader } from '#actors/client/tree-reader.ts';

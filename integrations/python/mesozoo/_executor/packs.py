@@ -173,6 +173,3 @@ def remove_packs(path: str | None) -> None:
     """The path may come from a label, which can be changed, so its name is checked."""
     if path is not None and _NAME.fullmatch(os.path.basename(path)):
         shutil.rmtree(path, ignore_errors=True)
-        # A submission of release 1.4 has a single file.
-        with suppress(OSError):
-            os.unlink(path)

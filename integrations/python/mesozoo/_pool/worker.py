@@ -219,9 +219,6 @@ class Worker:
             self._channel = attachment.connect(SOCKET_NAME, self._receive)
             self._flush()
             await self._channel.wait_closed()
-            if attachment.is_ignored:
-                problem = f"the agent of task {self.number} cannot serve a pool: upgrade its host"
-                raise MesozooError("NO_AGENT", problem)
             if attachment.is_lost or self.ready_at:
                 return
             if count % _CONNECTS_PER_CHECK == 0:
