@@ -134,3 +134,17 @@ it("only as many commands as the task's cpus allow outlast their session, and no
   await awaitExit(first);
   expect(await startAndDetach('3')).toBe(await startAndDetach('3'));
 });
+
+it('a resumed command takes further input, and skips what is repeated', async () => {
+  const open = (stdout: number) =>
+    inside('exec cat', { resumption: { id: '1'.repeat(32), stdin: 0, stdout, stderr: 0 } });
+  const first = open(0);
+  first.command.write(Buffer.from('one\n'));
+  await first.says(/one\n/);
+  first.command.detach!();
+  const second = open('one\n'.length);
+  second.command.write(Buffer.from('one\ntwo\n'));
+  await second.says(/^two\n$/);
+  second.command.destroy();
+  await second.end;
+});
