@@ -66,7 +66,7 @@ export function measureCpuMs(run: () => void): number {
 
 /** Returns this thread's cpu time in ms. */
 export function threadCpuMs(): number {
-  // Refreshes the thread's counters; see findings/node-thread-cpu-usage-lags.sh.
+  // Refreshes the thread's counters; see docs/findings/node-thread-cpu-usage-lags.sh.
   process.cpuUsage();
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1000;

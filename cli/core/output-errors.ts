@@ -34,7 +34,8 @@ export function exitOnOutputError(program: string, beforeExit: () => void): void
 
 /**
  * Node's stream for a file drops the rest of a write that fills the disk, without an error
- * (findings/node-stdout-drops-short-writes.sh). `writeFileSync` continues, and so gets the error.
+ * (docs/findings/node-stdout-drops-short-writes.sh). `writeFileSync` continues, and so gets the
+ * error.
  */
 function detectShortWrites(stream: Writable & { readonly fd: number }): void {
   stream._write = (chunk: Uint8Array, _, done) => {

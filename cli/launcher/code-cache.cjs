@@ -2,8 +2,8 @@
  * Runs a chunked bundle with the code that V8 had compiled by the end of an earlier run.
  *
  * Node's own compile cache is created before a file runs, so it lacks every lazily compiled function
- * (findings/node-compile-cache-omits-lazy-functions.sh). This cache saves 15 to 23 % of a command's
- * cpu time over Node's.
+ * (docs/findings/node-compile-cache-omits-lazy-functions.sh). This cache saves 15 to 23 % of a
+ * command's cpu time over Node's.
  */
 const {
   existsSync,

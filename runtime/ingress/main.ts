@@ -4,8 +4,8 @@
  * reports their state.
  *
  * Caddy is never reloaded, because a reload resets connections
- * (findings/caddy-reload-resets-keep-alive-requests.sh). Its configuration names no domain. It finds
- * each request's route in a directory, and asks us before it orders a certificate.
+ * (docs/findings/caddy-reload-resets-keep-alive-requests.sh). Its configuration names no domain.
+ * It finds each request's route in a directory, and asks us before it orders a certificate.
  */
 import { hash } from 'node:crypto';
 import { once } from 'node:events';

@@ -10,7 +10,7 @@ let collect: ((options: object) => void) | undefined;
 /**
  * For servers, and for commands that move data. Node 26 aborts if a GC discards optimized code
  * during its direct call of a native function, such as `crc32`
- * (findings/v8-aborts-after-gc-in-fast-api-call.sh).
+ * (docs/findings/v8-aborts-after-gc-in-fast-api-call.sh).
  */
 export function disableFastApiCalls(): void {
   setFlag('--no-turbo-fast-api-calls');

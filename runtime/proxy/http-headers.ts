@@ -36,7 +36,8 @@ export function buildRequestHeaders(request: IncomingMessage, defaultHost: strin
 export function buildResponseHeaders(response: IncomingMessage): string[] {
   const list = copyHeaders(response, DROPPED_FROM_RESPONSES, []);
   if (response.headers['content-disposition'] === undefined) return list;
-  // Node recodes or refuses a file name after the length (findings/node-http-recodes-header-bytes.sh).
+  // Node recodes or refuses a file name after the length
+  // (docs/findings/node-http-recodes-header-bytes.sh).
   const lengthAt = list.findIndex((text, at) => at % 2 === 0 && /^content-length$/i.test(text));
   if (lengthAt >= 0) list.push(...list.splice(lengthAt, 2));
   return list;

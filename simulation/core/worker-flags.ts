@@ -1,5 +1,5 @@
 /**
  * Node's options for a process that runs simulations. Without them it aborts now and then
- * (findings/v8-aborts-after-gc-in-fast-api-call.sh).
+ * (docs/findings/v8-aborts-after-gc-in-fast-api-call.sh).
  */
 export const WORKER_FLAGS = ['--no-turbo-fast-api-calls'];

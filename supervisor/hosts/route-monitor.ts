@@ -21,8 +21,9 @@ const REPORT_ROUNDS = 2;
 const UNHEARD_ROUNDS = 4;
 /**
  * nats-server 2.9 can hide a subscription from a route until it is made again
- * (findings/nats-reload-hides-subscriptions-from-new-routes.sh). The monitor subscribes again this
- * many rounds after its start, which coincides with a reload, and after it first misses a host.
+ * (docs/findings/nats-reload-hides-subscriptions-from-new-routes.sh). The monitor subscribes
+ * again this many rounds after its start, which coincides with a reload, and after it first misses
+ * a host.
  */
 const RESUBSCRIBE_ROUNDS = 2;
 

@@ -106,9 +106,9 @@ export class NatsServers {
 
   /**
    * If a reload disconnects a client, nats-server 2.9 never again tells its routes about anyone's
-   * subscriptions to that client's subjects (findings/nats-reload-stops-routing-subjects.sh). So a
-   * login is revoked in two reloads. This first one keeps it valid, but ends its subscriptions. It
-   * also names a new pid file, whose appearance shows that the server has reloaded.
+   * subscriptions to that client's subjects (docs/findings/nats-reload-stops-routing-subjects.sh).
+   * So a login is revoked in two reloads. This first one keeps it valid, but ends its subscriptions.
+   * It also names a new pid file, whose appearance shows that the server has reloaded.
    */
   private async endRevokedSubscriptions(): Promise<void> {
     const { configuration, isRunning } = this.deps;

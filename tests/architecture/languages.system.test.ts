@@ -61,7 +61,8 @@ function listNewFiles(): string[] {
       .filter(Boolean);
   const old = new Set(list('ls-tree', '-rz', '--name-only', resolveRevision('1.4.0')));
   const present = list('ls-files', '-z', '--cached', '--others', '--exclude-standard');
-  return present.filter((file) => !old.has(file) && existsSync(join(root, file)));
+  const isOld = (file: string) => old.has(file.replace(/^docs\/(?=findings\/|site\/)/, ''));
+  return present.filter((file) => !isOld(file) && existsSync(join(root, file)));
 }
 
 /** Returns the checker's output, or undefined if it accepts the file. */

@@ -10,7 +10,7 @@ import { expect, test } from 'vitest';
 const UNTRACKED = [
   /(^|\/)(node_modules|__pycache__)$/,
   /(^|\/)\.(?!(ci|github|vitepress)$)[^/]+$/,
-  /^(backups|coverage|dist|site\/(dist|pages|\.vitepress\/cache))$/,
+  /^(backups|coverage|dist|docs\/site\/(dist|pages|\.vitepress\/cache))$/,
 ];
 const NOT_SOURCE = /\.(md|gz|tgz|jar|webp|log|tsbuildinfo)$/;
 /** These name documents that do not exist, on purpose. */

@@ -4,14 +4,15 @@ import { dirname, join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
 
 /** docs/README.md says that only a clone has these. */
-const CLONE_ONLY = /^(tests|simulation|bench)\//;
+const CLONE_ONLY = /^(tests|simulation|bench|docs\/findings)\//;
 
 const root = resolve(import.meta.dirname, '../..');
 const read = (path: string) => readFileSync(join(root, path), 'utf8');
 
 test('the package has the pages, images and examples that the documents link to', () => {
   const shipped: string[] = ['README.md', 'LICENSE', ...JSON.parse(read('package.json')).files];
-  const targets = globSync(['README.md', 'docs/**/*.md'], { cwd: root }).flatMap((page) =>
+  const exclude = ['docs/site', 'docs/findings'];
+  const targets = globSync(['README.md', 'docs/**/*.md'], { cwd: root, exclude }).flatMap((page) =>
     [...read(page).matchAll(/\]\(([\w./-]+)[#)]/g)].map(([, href]) => join(dirname(page), href!)),
   );
   const isShipped = (path: string) => shipped.some((entry) => `${path}/`.startsWith(`${entry}/`));

@@ -42,8 +42,8 @@ function createRepository(files: Readonly<Record<string, string>>): string {
   const directory = mkdtempSync(join(tmpdir(), 'mesozoo-site-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const filter = (path: string) => !/\/site\/(node_modules|dist|pages)$/.test(path);
-  cpSync(join(root, 'site'), join(directory, 'site'), { recursive: true, filter });
-  symlinkSync(join(root, 'site/node_modules'), join(directory, 'site/node_modules'));
+  cpSync(join(root, 'docs/site'), join(directory, 'docs/site'), { recursive: true, filter });
+  symlinkSync(join(root, 'docs/site/node_modules'), join(directory, 'docs/site/node_modules'));
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(directory, path)), { recursive: true });
     writeFileSync(join(directory, path), text);
@@ -54,7 +54,7 @@ function createRepository(files: Readonly<Record<string, string>>): string {
 
 function runSite(cwd: string, ...args: string[]) {
   return new Promise<{ isSuccess: boolean; stdout: string; stderr: string }>((done) =>
-    execFile(process.execPath, ['site/main.mjs', ...args], { cwd }, (error, stdout, stderr) =>
+    execFile(process.execPath, ['docs/site/main.mjs', ...args], { cwd }, (error, stdout, stderr) =>
       done({ isSuccess: error === null, stdout, stderr }),
     ),
   );
@@ -62,7 +62,7 @@ function runSite(cwd: string, ...args: string[]) {
 
 /** Resolves with the site's address. */
 async function serveSite(cwd: string): Promise<string> {
-  const child = spawn(process.execPath, ['site/main.mjs', '--serve'], { cwd });
+  const child = spawn(process.execPath, ['docs/site/main.mjs', '--serve'], { cwd });
   const errors = child.stderr.toArray();
   const exited = once(child, 'exit');
   onTestFinished(async () => {

@@ -185,7 +185,7 @@ export class Exchange {
     const { unread } = this.budgets;
     if (socket.destroyed || chunk.length === 0) return;
     // Otherwise Node 26 merges the writes of a tick into one HTTP chunk, and some Mesos clients
-    // expect one record in each (findings/node-http-merges-chunks.sh).
+    // expect one record in each (docs/findings/node-http-merges-chunks.sh).
     if (socket.writableCorked === 0) {
       socket.cork();
       process.nextTick(() => socket.uncork());

@@ -15,7 +15,7 @@ export interface Flow {
 
 /**
  * A `Set` would keep finished requests and their buffers alive until the next major GC
- * (findings/v8-map-retains-deleted-values.sh).
+ * (docs/findings/v8-map-retains-deleted-values.sh).
  */
 export class FlowSet {
   private readonly flows: Flow[] = [];

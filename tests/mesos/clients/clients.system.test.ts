@@ -87,7 +87,7 @@ describe('from npm', () => {
       join(import.meta.dirname, 'npm/framework.cjs'),
       `${(await waitForMasters()).standby}`,
     ];
-    // This client does not work on Node 26 (findings/node-http-merges-chunks.sh).
+    // This client does not work on Node 26 (docs/findings/node-http-merges-chunks.sh).
     const node = await ensureNode24();
     const { code, output } = await start(node, args, { NODE_PATH: modules }).ended;
     for (const name of ['sleeper-1', 'sleeper-2'])

@@ -140,7 +140,7 @@ export async function compareWithEtcd(fixture: Fixture, seed: number, stepCount:
         });
       });
     } else {
-      // Go's client omits an empty field. See findings/etcd-empty-range-end-reads-later-keys.sh.
+      // Go's client omits an empty field (docs/findings/etcd-empty-range-end-reads-later-keys.sh).
       const range_end = each.rangeEnd === '' ? undefined : toBytes(each.rangeEnd);
       const keys = { key: toBytes(each.key), range_end };
       if (each.kind === 'watch') {

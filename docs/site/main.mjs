@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 
 const USAGE = `usage: npm run site [-- OPTION]
 
-Builds the documentation into site/dist. A broken link fails the build.
+Builds the documentation into docs/site/dist. A broken link fails the build.
   --serve   then serves it to this host, until Ctrl-C
   --check   only checks the links`;
 
@@ -36,34 +36,36 @@ console.log(`Checked the links of ${pages.size} pages.`);
 if (option !== '--check') {
   await ensureBuilt();
   if (option === '--serve') await serve();
-  else console.log('The site is in site/dist. To read it: npm run site -- --serve');
+  else console.log('The site is in docs/site/dist. To read it: npm run site -- --serve');
 }
 
 /** Leaves out what git ignores, so that no link can publish a cluster's secrets. */
 function listRepositoryFiles() {
   const args = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
-  const git = spawnSync('git', args, { cwd: '..', encoding: 'utf8', maxBuffer: Infinity });
+  const git = spawnSync('git', args, { cwd: '../..', encoding: 'utf8', maxBuffer: Infinity });
   if (git.status !== 0)
     fail(`The site needs git and a clone: ${git.error?.message ?? git.stderr.trim()}`);
-  return git.stdout.split('\0').filter((path) => path !== '' && existsSync(`../${path}`));
+  return git.stdout.split('\0').filter((path) => path !== '' && existsSync(`../../${path}`));
 }
 
 function ensureInstalled() {
   const lock = readFileSync('package-lock.json', 'utf8');
   const stampFile = 'node_modules/.installed-lock.json';
   if (hasContent(stampFile, lock)) return;
-  console.log('Installing VitePress into site/node_modules (npm ci, about 100 MB) …');
+  console.log('Installing VitePress into docs/site/node_modules (npm ci, about 100 MB) …');
   // npm would warn that Mermaid wants a newer Node, but only browsers run it.
   const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
-  if (spawnSync('npm', args, { stdio: 'inherit' }).status !== 0) fail('"npm ci" failed in site/.');
+  if (spawnSync('npm', args, { stdio: 'inherit' }).status !== 0)
+    fail('"npm ci" failed in docs/site.');
   writeFileSync(stampFile, lock);
 }
 
-/** A build takes about a minute, so it is repeated only if a page, an image or site/ has changed. */
+/** A build takes a minute, so it is repeated only if a page, an image or docs/site has changed. */
 async function ensureBuilt() {
   const hash = createHash('sha256').update(JSON.stringify([...pages]));
   for (const path of files)
-    if (pages.has(path) || path.startsWith('site/')) hash.update(readFileSync(`../${path}`));
+    if (pages.has(path) || path.startsWith('docs/site/'))
+      hash.update(readFileSync(`../../${path}`));
   const digest = hash.digest('hex');
   const stampFile = 'dist/.sources-digest';
   if (hasContent(stampFile, digest)) return;
@@ -82,7 +84,7 @@ function hasContent(path, text) {
 async function serve() {
   const { preview } = await import('vite');
   const server = await preview({ appType: 'mpa', preview: { host: '127.0.0.1' } });
-  console.log(`Serving site/dist at ${server.resolvedUrls.local[0]} until Ctrl-C.`);
+  console.log(`Serving docs/site/dist at ${server.resolvedUrls.local[0]} until Ctrl-C.`);
 }
 
 function fail(message, exitCode = 1) {

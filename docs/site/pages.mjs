@@ -13,8 +13,8 @@ const DESIGN_INDEX = 'docs/design/README.md';
 const EXAMPLE_LANGUAGES = ['c', 'java', 'js', 'json', 'py', 'sh', 'ts', 'xml', 'yaml'];
 const SOURCE_PAGE_SETTINGS = { sidebar: false, aside: false, prev: false, next: false };
 
-const root = fileURLToPath(new URL('..', import.meta.url));
-const pagesDirectory = join(root, 'site/pages');
+const root = fileURLToPath(new URL('../..', import.meta.url));
+const pagesDirectory = join(root, 'docs/site/pages');
 const parser = await createMarkdownRenderer(pagesDirectory, markdownOptions);
 
 const isDocument = (path) => path.endsWith('.md');
@@ -57,7 +57,7 @@ export function findProblems(pages) {
   return problems;
 }
 
-/** Replaces site/pages, which is VitePress' input. */
+/** Replaces docs/site/pages, which is VitePress' input. */
 export function writePages(pages) {
   rmSync(pagesDirectory, { recursive: true, force: true });
   for (const [source, { text }] of pages) {
