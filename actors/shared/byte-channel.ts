@@ -85,8 +85,7 @@ export class ByteChannel {
     if (this.isClosed) return;
     if (message.type === 'data') this.onData(message);
     else if (message.type === 'ack') this.onAck(message);
-    // If everything was received, the pipe may still be flushing it and is not destroyed.
-    else this.end(false, !this.allReceived);
+    else this.onGone();
   }
 
   /** Called once a second. Repeats the acknowledgement and retransmits what may have been lost. */
@@ -123,6 +122,8 @@ export class ByteChannel {
   // ── Sending ───────────────────────────────────────────────────────────────────────────────────────────────
 
   private onPipeData(bytes: Uint8Array): void {
+    // As in TCP, a connection that sends to a peer that has gone is reset.
+    if (this.isClosed && this.options.direction === 'both') this.pipe?.destroy();
     if (this.isClosed) return;
     this.buffer.push(bytes);
     this.flush();
@@ -203,6 +204,13 @@ export class ByteChannel {
   }
 
   // ── Closing ───────────────────────────────────────────────────────────────────────────────────────────────
+
+  private onGone(): void {
+    // If everything was received, the pipe may still be flushing it and is not destroyed.
+    this.end(false, !this.allReceived);
+    // A paused writer would never learn that nobody reads.
+    if (this.isPaused && this.options.direction === 'both') this.pipe?.resume();
+  }
 
   private pipeClosed(): void {
     this.pipeIsClosed = true;

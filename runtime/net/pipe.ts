@@ -6,7 +6,11 @@ import type { Duplex } from 'node:stream';
 import type { Pipe, PipeHandlers } from '#actors/ports/processes.ts';
 
 /** `socket` must allow half-open connections and have no listeners yet. */
-export function wrapSocketAsPipe(socket: Duplex, handlers: PipeHandlers): Pipe {
+export function wrapSocketAsPipe(
+  socket: Duplex,
+  handlers: PipeHandlers,
+  destroy: () => void = () => socket.destroy(),
+): Pipe {
   if (socket.readable)
     socket.on('data', (bytes) => handlers.data(bytes as Buffer)).on('end', () => handlers.ended());
   socket.on('drain', () => handlers.drained());
@@ -23,9 +27,7 @@ export function wrapSocketAsPipe(socket: Duplex, handlers: PipeHandlers): Pipe {
     end: () => {
       if (socket.writable) socket.end();
     },
-    destroy: () => {
-      socket.destroy();
-    },
+    destroy,
     pause: () => {
       socket.pause();
     },

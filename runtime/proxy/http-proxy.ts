@@ -11,9 +11,10 @@ import {
 import type { Socket } from 'node:net';
 import { limits } from '#protocol/core/limits.ts';
 import { SERVICE_DOMAIN } from '#protocol/services/catalog.ts';
+import { abort } from '../net/abort.ts';
 import type { Backend, Balancer } from './balancer.ts';
 import type { Flow } from './forwarding/flows.ts';
-import { abort, SOCKET_OPTIONS } from './forwarding/sockets.ts';
+import { SOCKET_OPTIONS } from './forwarding/sockets.ts';
 import { type Rejection, rejections } from './forwarding/traffic.ts';
 import { Tunnel } from './forwarding/tunnel.ts';
 import { buildRequestHeaders, buildResponseHeaders, hasBody } from './http-headers.ts';

@@ -31,6 +31,17 @@ it.each(['client', 'instance'])('drains a connection until the %s resets it', as
   await expect.poll(proxy.listDraining).toEqual([]);
 });
 
+it('passes on the reset of an instance that does not read an upload', async () => {
+  const instance = createServer({ pauseOnConnect: true }, (socket) => socket.write('a part'));
+  const proxy = await startProxy('tcp', await listen(instance));
+  const client = connect({ port: proxy.port, host, allowHalfOpen: true });
+  const connected = Promise.all([once(instance, 'connection'), once(client, 'data')]);
+  client.write(Buffer.alloc(32 << 20));
+  const [[accepted]] = await connected;
+  accepted.resetAndDestroy();
+  await expect(once(client, 'end')).rejects.toThrow(/ECONNRESET|EPIPE/);
+});
+
 it('resets a connection if no instance is ready', async () => {
   await expect(buffer(connect((await startProxy('tcp')).port, host))).rejects.toThrow('ECONNRESET');
 });

@@ -1,8 +1,9 @@
 /** Forwards each TCP connection to one instance of a service. */
 import { createServer, type Server, type Socket } from 'node:net';
+import { abort } from '../net/abort.ts';
 import type { Backend, Balancer } from './balancer.ts';
 import type { Flow } from './forwarding/flows.ts';
-import { abort, connectUpstream, SOCKET_OPTIONS } from './forwarding/sockets.ts';
+import { connectUpstream, SOCKET_OPTIONS } from './forwarding/sockets.ts';
 import { closeGracefully, Tunnel } from './forwarding/tunnel.ts';
 
 export function createTcpProxy(balancer: Balancer): Server {

@@ -3,6 +3,7 @@
  */
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -237,6 +238,22 @@ http.createServer((request, response) => {
   request.on('end', () => response.end(Buffer.concat(all)));
 }).listen(Number(process.argv[1]), '127.0.0.1', () => console.log('listens'));`;
 
+const REPORT_END = `socket.write('a part');
+socket.on('error', ({ code }) => console.log(code)).on('close', () => process.exit()).resume()`;
+
+/** Connects through `forward` to a new task, which runs `onConnection` with its `socket`. */
+async function connectToTask(name: string, onConnection: string) {
+  const [remotePort, localPort] = [await reservePort(), await reservePort()];
+  const script = `require('node:net').createServer((socket) => { ${onConnection} })
+    .listen(${remotePort}, '127.0.0.1', () => console.log('listens'))`;
+  const task = mesozoo('ignore', 'submit', '--name', name, '--', process.execPath, '-e', script);
+  await task.waitForOutput('listens');
+  const forward = mesozoo('ignore', 'forward', name, `${localPort}:${remotePort}`);
+  onTestFinished(() => void forward.child.kill());
+  await forward.waitForOutput(`is port ${remotePort}`);
+  return { task, forward, client: connect(localPort, '127.0.0.1') };
+}
+
 describe('forward', () => {
   it(
     "forwards a task's port: concurrent connections, binary data and half-close",
@@ -271,6 +288,37 @@ describe('forward', () => {
     },
     TIMEOUT_MS,
   );
+
+  it(
+    'delivers the last bytes of a task that has ended',
+    async () => {
+      const bytes = 12_000_000;
+      const { task, forward, client } = await connectToTask(
+        'sender',
+        `socket.end(Buffer.alloc(${bytes}), () => process.exit())`,
+      );
+      let received = 0;
+      // A slow reader leaves the buffers on the way full when the task ends.
+      for await (const chunk of client) {
+        received += chunk.length;
+        await pause(10);
+      }
+      expect([received, await task.exit, await forward.exit]).toEqual([bytes, 0, 0]);
+    },
+    TIMEOUT_MS,
+  );
+
+  it(
+    'resets both ends when it is interrupted',
+    async () => {
+      const { task, forward, client } = await connectToTask('interrupted', REPORT_END);
+      await once(client, 'data');
+      forward.child.kill('SIGINT');
+      await expect(once(client, 'end')).rejects.toThrow('ECONNRESET');
+      await task.waitForOutput('ECONNRESET');
+    },
+    TIMEOUT_MS,
+  );
 });
 
 it('the agent has neither exited nor logged an error', () => {
@@ -278,3 +326,18 @@ it('the agent has neither exited nor logged an error', () => {
   const log = readFileSync(join(cluster.directory, 'logs', 'agent-1.log'), 'utf8');
   expect(log).not.toMatch(/ignoring invalid message from attached client|crashed/);
 });
+
+it(
+  'forward resets both ends, and says so, when the agent is killed',
+  async () => {
+    const { task, forward, client } = await connectToTask('cut', REPORT_END);
+    await once(client, 'data');
+    const ended = once(client, 'end');
+    await cluster.kill('agent-1');
+    cluster.start('agent-1');
+    await expect(ended).rejects.toThrow('ECONNRESET');
+    await task.waitForOutput('ECONNRESET');
+    await forward.waitForOutput('was cut off: lost contact with the agent');
+  },
+  TIMEOUT_MS,
+);

@@ -58,9 +58,13 @@ async function runForward(
     }
     const ended = followTask(connection, taskId, { streams: [], untilEnd: true }, {});
     ended.catch(() => undefined); // reported through the race below, unless the user has interrupted
-    const task = await Promise.race([ended, waitForInterrupt(context), forwarder.denied]);
+    const interrupted = waitForInterrupt(context);
+    const task = await Promise.race([ended, interrupted, forwarder.denied]);
     if (task instanceof Error) throw task;
-    if (typeof task !== 'string') report(`mesozoo: task ${formatTaskLabel(target)} has ended`);
+    if (typeof task === 'string') return exitCodes.ok;
+    report(`mesozoo: task ${formatTaskLabel(target)} has ended`);
+    // Its last bytes may still be on their way.
+    await Promise.race([forwarder.drain(), interrupted]);
     return exitCodes.ok;
   } finally {
     forwarder.close();

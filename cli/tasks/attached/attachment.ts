@@ -103,6 +103,10 @@ export class Attachment {
     this.scheduleHeartbeat();
   }
 
+  get isOpen(): boolean {
+    return !this.isClosed;
+  }
+
   interrupt(): void {
     this.interrupts += 1;
     this.sendHeartbeat();

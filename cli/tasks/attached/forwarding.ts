@@ -1,8 +1,10 @@
 /** Port forwarding to a task. Each local TCP connection becomes a channel to the task's agent. */
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
+import { finished } from 'node:stream/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import { abort } from '#runtime/net/abort.ts';
 import { wrapSocketAsPipe } from '#runtime/net/pipe.ts';
 import { type Attachment, attach } from './attachment.ts';
 
@@ -51,9 +53,17 @@ export class PortForwarder {
     return (server.address() as { port: number }).port;
   }
 
+  /** Stops listening, and resolves when each connection has got its server's last byte, or is lost. */
+  async drain(): Promise<void> {
+    for (const server of this.servers.splice(0)) server.close();
+    await Promise.allSettled(
+      Array.from(this.sockets, (socket) => finished(socket, { readable: false })),
+    );
+  }
+
   close(): void {
     for (const server of this.servers) server.close();
-    for (const socket of this.sockets) socket.destroy();
+    for (const socket of this.sockets) abort(socket);
     // If attaching fails, there is nothing to close, and `forward` reports the error.
     this.attaching?.then(
       (attachment) => attachment.close(),
@@ -73,13 +83,21 @@ export class PortForwarder {
       if (!(error instanceof MesozooError)) throw error;
       if (error.code === 'NOT_ALLOWED') this.denial.resolve(error);
       else this.onError(error.message);
-      socket.destroy();
+      abort(socket);
       return;
     }
     // The local connection has failed, or the forwarder was closed, while we were attaching.
     if (socket.destroyed) return;
     const channel = attachment.connect(port);
-    channel.pipe = wrapSocketAsPipe(socket, channel.handlers);
+    channel.pipe = wrapSocketAsPipe(socket, channel.handlers, () => {
+      // The local side has failed first, or the forwarder was closed.
+      if (socket.destroyed) return;
+      const cause = attachment.isOpen
+        ? 'the task has refused or reset it, or its agent is stopping'
+        : 'lost contact with the agent';
+      this.onError(`a connection to port ${port} was cut off: ${cause}`);
+      abort(socket);
+    });
     socket.resume();
   }
 

@@ -48,6 +48,42 @@ it('leaves no relay behind at a server that never closes', async () => {
   await once(socket, 'error').finally(() => clearInterval(writer));
 });
 
+it('forwards both directions whole, also to a server that reads late', async () => {
+  const [sent, answer] = [randomBytes(1 << 20), randomBytes(8 << 20)];
+  const { server, port } = await listen((socket) => socket.end(answer));
+  const accepted = once(server, 'connection');
+  const stream = connector.forward(undefined, port).end(sent);
+  const [received] = await Promise.all([
+    buffer(stream),
+    Promise.race([once(stream, 'close'), once(stream, 'end')])
+      .then(() => accepted)
+      .then(async ([socket]) => expect((await buffer(socket)).equals(sent)).toBe(true)),
+  ]);
+  expect(received.equals(answer)).toBe(true);
+});
+
+it.each([undefined, OWN_ACCOUNT])(
+  'resets a forwarded connection that the agent drops, as the account %s',
+  async (account) => {
+    const { server, port } = await listen();
+    const stream = connector.forward(account, port);
+    stream.write('a part');
+    const [socket] = await once(server, 'connection');
+    await once(socket, 'data');
+    stream.destroy();
+    await expect(buffer(socket)).rejects.toThrow('ECONNRESET');
+  },
+);
+
+it.each([0, 32 << 20])('fails if the server resets during an upload of %i bytes', async (bytes) => {
+  const { server, port } = await listen((socket) => socket.write('a part'));
+  const stream = connector.forward(undefined, port);
+  stream.write(Buffer.alloc(bytes));
+  const [[socket]] = await Promise.all([once(server, 'connection'), once(stream, 'data')]);
+  socket.resetAndDestroy();
+  await expect(once(stream, 'end')).rejects.toThrow(/ECONNRESET|EPIPE/);
+});
+
 it("tells the server's refusal from the agent's own failure", async () => {
   const { server, port } = await listen();
   expect(await once(connect(port, 'ghost'), 'error')).toMatchObject([{ code: 'LAUNCH_FAILED' }]);

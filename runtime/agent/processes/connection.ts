@@ -10,14 +10,14 @@
 
 import { lookup } from 'node:dns/promises';
 import { connect, type Socket } from 'node:net';
-import { Duplex } from 'node:stream';
-import { getSystemErrorName } from 'node:util';
+import type { Duplex } from 'node:stream';
 import ipaddr from 'ipaddr.js';
 import type { AccountId } from '#protocol/auth/accounts.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatOwner, type UserLookupResult, type UserResolver } from '../host/users.ts';
 import { TaskDirectory } from '../sandbox/task-directory.ts';
 import { forkAs } from '../wrapper/launcher.ts';
+import { RelayedSocket } from './relayed-socket.ts';
 
 /** The relays are outside the limits of tasks. Each takes less than 1 MiB. */
 const RELAYS_PER_ACCOUNT_MAX = 1024;
@@ -44,18 +44,20 @@ export class TaskConnector {
    * LAUNCH_FAILED if the agent could not even try.
    */
   connect(origin: ConnectionOrigin, host: string, port: number): Duplex {
-    const { account, insidePid } = origin;
-    if (account === undefined && insidePid === undefined)
+    if (origin.account === undefined && origin.insidePid === undefined)
       return connect({ host, port, noDelay: true, allowHalfOpen: true });
-    return this.relay(account, async (owner) => {
-      const addresses = (await lookup(host, { all: true })).map(({ address }) =>
-        Buffer.from(ipaddr.parse(address).toByteArray()).toString('hex'),
-      );
-      return forkAs(['connection', owner, `${insidePid ?? ''}`, `${port}`, ...addresses]);
-    });
+    return this.relayToPort(origin, 'close', host, port);
   }
 
-  /** Likewise for the Unix socket `name` in the work directory of a sandbox. Follows no link. */
+  /**
+   * Like `connect`, but the server gets a reset unless both sides have ended, even if the agent is
+   * killed. Node cannot ask the kernel for that, so the agent's own account needs a relay too.
+   */
+  forward(account: AccountId | undefined, port: number): Duplex {
+    return this.relayToPort({ account }, 'reset', 'localhost', port);
+  }
+
+  /** Like `connect`, for the Unix socket `name` in the work directory of a sandbox. Follows no link. */
   connectToSocket(account: AccountId | undefined, work: string, name: string): Duplex {
     if (account !== undefined)
       return this.relay(account, (owner) => forkAs(['socket', owner, work, name]));
@@ -66,6 +68,20 @@ export class TaskConnector {
     } catch (error) {
       return new RelayedSocket(Promise.reject(error));
     }
+  }
+
+  private relayToPort(
+    { account, insidePid }: ConnectionOrigin,
+    onLoss: 'reset' | 'close',
+    host: string,
+    port: number,
+  ): Duplex {
+    return this.relay(account, async (owner) => {
+      const addresses = (await lookup(host, { all: true })).map(({ address }) =>
+        Buffer.from(ipaddr.parse(address).toByteArray()).toString('hex'),
+      );
+      return forkAs(['connection', owner, `${insidePid ?? ''}`, onLoss, `${port}`, ...addresses]);
+    });
   }
 
   private relay(account: AccountId | undefined, fork: ForkRelay): Duplex {
@@ -87,65 +103,5 @@ export class TaskConnector {
     if (user !== undefined && 'failure' in user)
       throw new MesozooError('LAUNCH_FAILED', user.failure);
     return fork(formatOwner(user));
-  }
-}
-
-/** Emits `connect` when the relay has reached the server. Writes wait until then. */
-class RelayedSocket extends Duplex {
-  private readonly connected = Promise.withResolvers<Socket>();
-  private relay: Socket | undefined;
-
-  constructor(starting: Promise<Socket>) {
-    super();
-    starting.then(
-      (relay) => this.awaitFirstLine(relay),
-      (error) => this.destroy(error),
-    );
-  }
-
-  override _read(): void {
-    this.relay?.resume();
-  }
-
-  override _write(chunk: Buffer, _: BufferEncoding, done: (error?: Error | null) => void): void {
-    void this.connected.promise.then((relay) => relay.write(chunk, done));
-  }
-
-  override _final(done: () => void): void {
-    void this.connected.promise.then((relay) => relay.end(done));
-  }
-
-  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    this.relay?.destroy();
-    done(error);
-  }
-
-  private awaitFirstLine(relay: Socket): void {
-    this.relay = relay;
-    // The caller has given up while the relay was starting, for example at the timeout of a check.
-    if (this.destroyed) relay.destroy();
-    relay.allowHalfOpen = true;
-    const onEarlyEnd = () => this.fail('failed its relay process was killed');
-    relay.on('end', onEarlyEnd).on('error', (error) => this.destroy(error));
-    // The line arrives in a single write, but the server's first bytes may be behind it.
-    relay.once('data', (bytes: Buffer) => {
-      const line = bytes.toString('utf8', 0, bytes.indexOf('\n'));
-      if (line !== 'connected') return this.fail(line);
-      relay.off('end', onEarlyEnd).on('end', () => this.push(null));
-      relay.on('data', (chunk) => this.push(chunk) || relay.pause());
-      this.connected.resolve(relay);
-      this.emit('connect');
-      this.push(bytes.subarray(line.length + 1));
-    });
-  }
-
-  private fail(line: string): void {
-    const [, errno] = /^refused ([1-9]\d*)$/.exec(line) ?? [];
-    const code = errno && getSystemErrorName(-Number(errno));
-    this.destroy(
-      code
-        ? Object.assign(new Error(code), { code })
-        : new MesozooError('LAUNCH_FAILED', line.replace('failed ', '')),
-    );
   }
 }

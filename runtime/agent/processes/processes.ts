@@ -325,7 +325,7 @@ export class LinuxProcesses implements Processes {
 
   readonly connect: Processes['connect'] = (account, target, handlers) => {
     if (typeof target === 'number')
-      return wrapSocketAsPipe(this.connector.connect({ account }, 'localhost', target), handlers);
+      return wrapSocketAsPipe(this.connector.forward(account, target), handlers);
     const work = getWorkDirectory(this.getSandboxPath(target.sandbox));
     return wrapSocketAsPipe(this.connector.connectToSocket(account, work, target.name), handlers);
   };

@@ -2,19 +2,22 @@
 # copies between it and the agent. ../processes/connection.ts is the client, and says why.
 #
 # The first reply is a line: `connected`, `refused ERRNO`, or `failed REASON` if the server was not even tried.
+# After it, both sides send frames: a length of 4 bytes, and the data. An empty frame ends a direction. A socket that
+# closes without one is a lost connection, as when the agent or this process is killed.
 use strict;
 our (%NUMBER, $agent);
 
 my ($AF_INET, $AF_INET6, $SOCK_STREAM, $SOL_SOCKET, $SO_ERROR, $IPPROTO_TCP, $TCP_NODELAY) = (2, 10, 1, 1, 4, 6, 1);
 my ($EAGAIN, $EINPROGRESS, $F_SETFL, $O_NONBLOCK, $MSG_NOSIGNAL) = (11, 115, 4, 04000, 0x4000);
-my ($AF_UNIX, $O_PATH, $ENOTSOCK) = (1, 010000000, 88);
-my $CHUNK_BYTES = 65536;
-# select(2) does not tell an agent that has only ended its side from one that has closed the socket, so we ask this often.
+my ($AF_UNIX, $O_PATH, $ENOTSOCK, $EPIPE, $SO_LINGER) = (1, 010000000, 88, 32, 13);
+my ($CHUNK_BYTES, $HEADER_BYTES) = (262144, 4);
+# While we do not read from the agent, select(2) does not tell that it has closed the socket, so we ask this often.
 my $AGENT_CHECK_SECONDS = 5;
 
-# `$pid` is a process whose network to enter, or empty. The addresses are in hex, and are tried in order.
+# `$pid` is a process whose network to enter, or empty. `$on_loss` is `reset` or `close`. The addresses are in hex, and
+# are tried in order.
 sub run_connection {
-  my ($owner, $pid, $port, @addresses) = @_;
+  my ($owner, $pid, $on_loss, $port, @addresses) = @_;
   $0 = 'mesozoo-connection';
   restore_signals();
   enter_network($pid) if $pid;
@@ -26,8 +29,10 @@ sub run_connection {
     last if $server;
     $errno //= $error;
   }
+  # With a linger time of 0, the kernel resets the connection however this process ends.
+  setsockopt $server, $SOL_SOCKET, $SO_LINGER, pack 'i i', 1, 0 if $server and $on_loss eq 'reset';
   reply($server ? 'connected' : "refused $errno");
-  copy_both_ways($server) if $server;
+  setsockopt $server, $SOL_SOCKET, $SO_LINGER, pack 'i i', 0, 0 if $server and copy_both_ways($server);
   exit;
 }
 
@@ -78,33 +83,64 @@ sub connect_to {
 }
 
 # Each direction has its own buffer and its own end, so that one that is blocked or finished does not stop the other.
+# Returns when both have ended, and exits if the connection is lost.
 sub copy_both_ways {
   my ($server) = @_;
   fcntl $agent, $F_SETFL, $O_NONBLOCK;
-  my @directions = ({ from => $agent, to => $server }, { from => $server, to => $agent });
-  while (@directions) {
+  my $upload = { from => $agent, to => $server, bytes => '', header => '', remaining => 0 };
+  my $download = { from => $server, to => $agent, bytes => '' };
+  while (my @directions = grep { !$_->{has_ended} || length $_->{bytes} } $upload, $download) {
     my $readable = fd_set(map { length $_->{bytes} ? () : $_->{from} } @directions);
     my $writable = fd_set(map { length $_->{bytes} ? $_->{to} : () } @directions);
     select $readable, $writable, undef, $AGENT_CHECK_SECONDS;
-    @directions = grep { copy_some($_) } @directions;
+    read_frame($upload) unless $upload->{has_ended} or length $upload->{bytes};
+    # A server that refuses an upload answers and closes, and the agent still gets that answer. The kernel reports a
+    # reset only once, so the next read will not. EPIPE means that the server had ended its side before.
+    @$upload{qw(has_ended bytes was_reset)} = (1, '', $! != $EPIPE) unless send_some($upload);
+    write_frame($download, $upload->{was_reset}) unless $download->{has_ended} or length $download->{bytes};
+    send_some($download) or exit;
     # Once the server has ended, what the agent has written before its close is still to be delivered.
-    last if grep { $_->{to} == $agent } @directions and not defined send $agent, '', $MSG_NOSIGNAL;
+    exit unless $download->{has_ended} or defined send $agent, '', $MSG_NOSIGNAL;
   }
+  return 1;
 }
 
-# Returns false when the direction has ended. A failure ends the whole connection.
-sub copy_some {
-  my ($direction) = @_;
-  if (not length $direction->{bytes}) {
-    my $count = sysread $direction->{from}, $direction->{bytes}, $CHUNK_BYTES;
-    return $! == $EAGAIN || exit unless defined $count;
-    if ($count == 0) {
-      shutdown $direction->{to}, 1;
-      return 0;
+# Takes the next part of a frame from the agent.
+sub read_frame {
+  my ($upload) = @_;
+  if (not $upload->{remaining}) {
+    my $header = \$upload->{header};
+    my $count = sysread $agent, $$header, $HEADER_BYTES - length $$header, length $$header;
+    exit if defined $count ? $count == 0 : $! != $EAGAIN;
+    return if length $$header < $HEADER_BYTES;
+    $upload->{remaining} = unpack 'N', substr $$header, 0, $HEADER_BYTES, '';
+    if (not $upload->{remaining}) {
+      shutdown $upload->{to}, 1;
+      $upload->{has_ended} = 1;
+      return;
     }
   }
+  my $count = sysread $agent, $upload->{bytes}, $upload->{remaining} < $CHUNK_BYTES ? $upload->{remaining} : $CHUNK_BYTES;
+  exit if defined $count ? $count == 0 : $! != $EAGAIN;
+  $upload->{remaining} -= $count // 0;
+}
+
+# Makes a frame of the server's next bytes, or of its end.
+sub write_frame {
+  my ($download, $was_reset) = @_;
+  my $count = sysread $download->{from}, $download->{bytes}, $CHUNK_BYTES, $HEADER_BYTES;
+  return $! == $EAGAIN || exit unless defined $count;
+  exit if $count == 0 and $was_reset;
+  substr $download->{bytes}, 0, $HEADER_BYTES, pack 'N', $count;
+  $download->{has_ended} = $count == 0;
+}
+
+# Returns false, and sets errno, if the socket has failed.
+sub send_some {
+  my ($direction) = @_;
+  return 1 unless length $direction->{bytes};
   my $sent = send $direction->{to}, $direction->{bytes}, $MSG_NOSIGNAL;
-  return $! == $EAGAIN || exit unless defined $sent;
+  return $! == $EAGAIN unless defined $sent;
   substr $direction->{bytes}, 0, $sent, '';
   return 1;
 }

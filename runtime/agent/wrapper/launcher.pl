@@ -11,7 +11,7 @@
 #                                       a wrapper for one command inside a running task (exec.pl)
 #   program SECONDS DIRECTORY ARGV...   runs a program; replies with stdout and stderr, then NUL and the status
 #   probe OWNER ACTION PATH MARKER      checks a directory (probe.pl)
-#   connection OWNER PID PORT ADDRESS...
+#   connection OWNER PID ON_LOSS PORT ADDRESS...
 #                                       connects to a port, and relays the connection (connection.pl)
 #   socket OWNER DIRECTORY NAME         the same for a Unix socket in a task's directory
 use strict;

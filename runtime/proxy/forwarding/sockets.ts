@@ -11,6 +11,8 @@ type WriteCallback = (error?: Error | null) => void;
  * upload answers and closes, and an ordinary socket would discard that answer at the next write.
  */
 class UpstreamSocket extends Socket {
+  wasReset = false;
+
   override _write(chunk: Buffer, encoding: BufferEncoding, callback: WriteCallback): void {
     super._write(chunk, encoding, this.deferError(callback));
   }
@@ -21,10 +23,16 @@ class UpstreamSocket extends Socket {
 
   private deferError(callback: WriteCallback): WriteCallback {
     return (error) => {
+      this.wasReset ||= (error as NodeJS.ErrnoException | undefined)?.code === 'ECONNRESET';
       if (!error || this.readableEnded || this.destroyed) callback(error);
       else this.once('end', () => callback(error));
     };
   }
+}
+
+/** The kernel reports a reset only once. If a write has got it, reading ends as if all were well. */
+export function wasReset(upstream: Socket): boolean {
+  return upstream instanceof UpstreamSocket && upstream.wasReset;
 }
 
 export function connectUpstream(host: string, port: number, allowHalfOpen: boolean): Socket {
@@ -37,10 +45,4 @@ export function connectUpstream(host: string, port: number, allowHalfOpen: boole
  */
 export function checkHalfClosed(socket: Socket): void {
   if (socket.readableEnded && socket.writable && socket.writableLength === 0) socket.write('');
-}
-
-/** A reset tells the peer that the stream is incomplete. libuv refuses one during a shutdown. */
-export function abort(socket: Socket): void {
-  if (socket.destroyed || socket.writableEnded) socket.destroy();
-  else socket.resetAndDestroy();
 }

@@ -1,11 +1,12 @@
 /** Copies both directions of a connection with backpressure, and passes on a half-close or a reset. */
 import type { Socket } from 'node:net';
 import { finished } from 'node:stream';
+import { abort } from '../../net/abort.ts';
 import { ProtocolDetector } from '../observers/detector.ts';
 import type { Activity, Observer } from '../observers/observer.ts';
 import type { Drain } from './drain.ts';
 import type { Flow } from './flows.ts';
-import { abort, checkHalfClosed } from './sockets.ts';
+import { checkHalfClosed, wasReset } from './sockets.ts';
 
 /** How long a client that has lost its instance may keep its side of the connection open. */
 const DETACHED_MS = 5000;
@@ -64,7 +65,8 @@ export class Tunnel {
     for (const [event, listener] of Object.entries(this.clientListeners))
       client.on(event, listener);
     upstream.on('data', (chunk: Buffer) => this.sendToClient(chunk));
-    upstream.on('end', () => client.end()).on('drain', () => client.resume());
+    upstream.on('end', () => (wasReset(upstream) ? abort(client) : client.end()));
+    upstream.on('drain', () => client.resume());
     upstream.on('error', () => abort(client)).resume();
     client.resume();
     if (firstChunk !== undefined) this.sendToServer(firstChunk);
