@@ -13,6 +13,7 @@ const AGENT = 'runtime/agent/';
 const mayAccessFiles = {
   'after a check of the owner': ['sandbox/task-directory.ts', 'sandbox/replace-file.ts'],
   "in a process of the task's account": [
+    'file-readers/file-names.ts',
     'file-readers/operations.ts',
     'file-readers/sandbox-operations.ts',
     // The artifact store also calls it, for its own directory.

@@ -159,3 +159,23 @@ describe('large output', { timeout: 180_000 }, () => {
     expect((await runShell(`mesozoo cp ${taskId}:stdout copy`)).errors).toContain('were dropped');
   });
 });
+
+describe('cp', () => {
+  it('leaves the whole file beside another copy', async () => {
+    const command = 'head -c 20000000 /dev/urandom >model; sha256sum model >model.sum';
+    await runOk(`mesozoo submit -n train --no-cwd -- '${command}'`);
+    const output = await runOk(`mkdir twice; cd twice
+      mesozoo cp train:model . & mesozoo cp train:model train:model.sum .; wait $!
+      sha256sum --quiet -c model.sum; ls -A`);
+    expect(output).toBe('model\nmodel.sum');
+  });
+
+  it('and artifacts fail for a name that is not UTF-8', async () => {
+    const command = String.raw`mkdir r; echo 1 >r/a.csv; echo 2 >"r/$(printf "caf\351").csv"`;
+    const reason = String.raw`r/caf\xE9.csv: its name is not UTF-8`;
+    const submitted = await runShell(`mesozoo submit -n odd --no-cwd --artifact r -- '${command}'`);
+    for (const { exitCode, errors } of [submitted, await runShell('mesozoo cp odd:r got')])
+      expect([exitCode === 0, errors]).toEqual([false, expect.stringContaining(reason)]);
+    expect(readdirSync(join(directory, 'got'))).toEqual(['a.csv']);
+  });
+});

@@ -10,7 +10,6 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { toFileError } from '#runtime/agent/file-readers/file-errors.ts';
-import { readChunks } from '#runtime/agent/task-files/chunks.ts';
 import { parseInteger } from '../../core/arguments.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
@@ -19,6 +18,7 @@ import { type CommandDeps, runWithCluster, setAction } from '../../core/run-comm
 import { sanitize } from '../../format/sanitize.ts';
 import { formatLocalTime } from '../../format/times.ts';
 import { type Copied, copyTo, listEntries, type Source } from '../../tasks/files/copy.ts';
+import { readOneVersion } from '../../tasks/files/read-one-version.ts';
 import { findTask, resolveElements } from '../../tasks/lookup.ts';
 import { openTaskDirectory } from '../../tasks/task-directory.ts';
 
@@ -91,11 +91,12 @@ export function addLs(program: Command, deps: CommandDeps): void {
     const entries = all[0]!.kind === 'directory' ? all.slice(1) : all;
     if (context.json) context.printJson(entries);
     else
-      for (const { kind, bytes, modifiedAtMs, path: name } of entries) {
+      for (const { kind, bytes, modifiedAtMs, path: name, error } of entries) {
         const size = String(kind === 'file' ? bytes : '-').padStart(12);
         context.print(
           `${size}  ${formatLocalTime(modifiedAtMs)}  ${sanitize(name)}${kind === 'directory' ? '/' : ''}\n`,
         );
+        if (error !== undefined) context.report(`mesozoo: ${sanitize(`${name}: ${error}`)}`);
       }
     return exitCodes.ok;
   });
@@ -175,6 +176,7 @@ async function* listRuns(
 async function printFile(context: Context, { requestFile, path }: Source): Promise<void> {
   const read = (offset: number, length: number) =>
     requestFile({ do: 'read', path, offset, length });
-  for await (const data of readChunks(read, 0, (await read(0, 1)).size))
+  const { size: bytes, modifiedAtMs } = await read(0, 1);
+  for await (const data of readOneVersion(read, 0, { bytes, modifiedAtMs }))
     await new Promise<void>((resolve) => context.stdout.write(data, () => resolve()));
 }

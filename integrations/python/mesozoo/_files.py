@@ -56,9 +56,24 @@ class TaskFiles:
         )
         return cls(requester, access, retry_seconds)
 
-    def read(self, path: str) -> AsyncGenerator[bytes]:
-        """Yields the bytes that the file had when the first were read."""
-        return self._read_ranges({"do": "read", "path": path}, path, 0, None)
+    async def read(self, path: str) -> AsyncGenerator[bytes]:
+        """Yields as many bytes as the file had at first, then raises if they mix two versions.
+
+        A log that only grows is no such mix, so a file that has changed is read again and compared.
+        """
+        request = {"do": "read", "path": path}
+        modified_times: set[float] = set()
+        size = checksum = second_checksum = 0
+        async with aclosing(self._read_ranges(request, path, 0, None, modified_times)) as ranges:
+            async for data in ranges:
+                size, checksum = size + len(data), zlib.crc32(data, checksum)
+                yield data
+        if len(modified_times) == 1:
+            return
+        async for data in self._read_ranges(request, path, 0, size):
+            second_checksum = zlib.crc32(data, second_checksum)
+        if second_checksum != checksum:
+            raise MesozooError("NO_FILE", f"{path} was rewritten while it was being read")
 
     def read_stream(
         self, attempt_id: str, stream: str, start: int, end: int
@@ -68,7 +83,12 @@ class TaskFiles:
         return self._read_ranges(request, stream, start, end)
 
     async def _read_ranges(
-        self, request: Mapping[str, object], name: str, offset: int, end: int | None
+        self,
+        request: Mapping[str, object],
+        name: str,
+        offset: int,
+        end: int | None,
+        modified_times: set[float] | None = None,
     ) -> AsyncGenerator[bytes]:
         """Requests more only as the bytes are taken, as runtime/agent/task-files/chunks.ts does."""
         window: deque[tuple[int, asyncio.Task[dict[str, Any]]]] = deque()
@@ -84,6 +104,8 @@ class TaskFiles:
                 next_length = max(_RANGE_BYTES_MIN, length // 2)
             if zlib.crc32(chunk["data"]) != chunk["crc32"]:
                 raise MesozooError("CONNECTION_LOST", f"{name} was damaged in transit: try again")
+            if modified_times is not None:
+                modified_times.add(chunk["modifiedAtMs"])
             return chunk
 
         def discard_window() -> None:
@@ -119,6 +141,9 @@ class TaskFiles:
         entry, children = await self._list(path)
         target = directory / path
         if entry["kind"] == "directory":
+            for child in children:
+                if "error" in child:
+                    raise MesozooError("NO_FILE", f"{path}/{child['name']}: {child['error']}")
             target.mkdir(parents=True, exist_ok=True)
             names = [child["name"] for child in children if child["kind"] != "other"]
             return [
@@ -126,7 +151,7 @@ class TaskFiles:
             ]
         target.parent.mkdir(parents=True, exist_ok=True)
         # The target may be the source, in a shared directory, so it is replaced only at the end.
-        draft = target.with_name(f".{target.name}.{os.urandom(4).hex()}.part")
+        draft = target.with_name(f".mesozoo-{os.urandom(8).hex()}.part")
         try:
             with draft.open("xb") as file:
                 async for data in self.read(path):

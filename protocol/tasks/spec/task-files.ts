@@ -171,6 +171,11 @@ export interface FileEntry {
   readonly createdAtMs: number;
   /** The nine permission bits. */
   readonly mode: number;
+  /**
+   * Why an entry of the kind `other` cannot be read, although it may be a file or directory. A copy
+   * that lacks it is incomplete.
+   */
+  readonly error?: string;
 }
 
 /**

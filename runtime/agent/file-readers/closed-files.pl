@@ -22,8 +22,16 @@ if ($operation eq 'read') {
   print unpack('H*', $data), "\n";
 } elsif (-d $found) {
   opendir my $directory, $found or die "$!\n";
-  my @names = sort grep { $_ gt $from && !/\A\.\.?\z/ } readdir $directory;
+  my %shown = map { $_ => escape_invalid($_) } grep { !/\A\.\.?\z/ } readdir $directory;
+  my @names = sort { $shown{$a} cmp $shown{$b} or $b cmp $a } grep { $shown{$_} gt $from } keys %shown;
   print_entry($_, $modified{"/$_"}, lstat "$found/$_") for splice @names, 0, $count;
+}
+
+# The caller continues a listing after the name that it has shown, which is that of file-names.ts.
+sub escape_invalid {
+  my $text = my $name = shift;
+  return $name if utf8::decode($text) && $text !~ /[^\0-\x{D7FF}\x{E000}-\x{10FFFF}]/;
+  return $name =~ s/([\x80-\xff])/sprintf '\\x%X', ord $1/ger;
 }
 
 sub print_entry {

@@ -7,6 +7,7 @@ import { limits } from '#protocol/core/limits.ts';
 import type { FileChunk, FileEntry, FileReplies } from '#protocol/tasks/spec/task-files.ts';
 import { isClosed } from '../../storage/traversable.ts';
 import type { RunAsRoot } from '../host/run-as-root.ts';
+import { decodeName, NOT_UTF8 } from './file-names.ts';
 import { listCandidates, type Mounts, type Roots } from './operations.ts';
 
 /** Returns undefined unless `path` is in a closed directory. The methods reject with NO_FILE. */
@@ -43,16 +44,18 @@ export function findClosedFile(runAsRoot: RunAsRoot, roots: Roots, path: string,
 }
 
 function parseEntry(line: string): FileEntry {
-  const [name, ...numbers] = line.split(' ');
+  const [hexName, ...numbers] = line.split(' ');
+  const { name, isValid } = decodeName(Buffer.from(hexName!, 'hex'));
   const [mode = 0, bytes = 0, inode = 0, seconds = 0, nanoseconds = 0] = numbers.map(Number);
   const type = mode & constants.S_IFMT;
   const fields = {
-    name: Buffer.from(name!, 'hex').toString(),
+    name,
     modifiedAtMs: seconds * 1000 + nanoseconds / 1e6,
     createdAtMs: 0,
     inode,
     mode: mode & 0o777,
   };
+  if (!isValid) return { ...fields, kind: 'other', bytes: 0, error: NOT_UTF8 };
   if (type === constants.S_IFREG) return { ...fields, kind: 'file', bytes };
   return { ...fields, kind: type === constants.S_IFDIR ? 'directory' : 'other', bytes: 0 };
 }

@@ -4,18 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { constants, lstatSync, type Stats } from 'node:fs';
-import {
-  access,
-  glob,
-  lstat,
-  open,
-  readdir,
-  realpath,
-  rm,
-  stat,
-  statfs,
-  writeFile,
-} from 'node:fs/promises';
+import { access, glob, lstat, open, realpath, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { MesozooError } from '#protocol/core/errors.ts';
@@ -29,7 +18,8 @@ import type {
 import { tryRead } from '../../basics/try-read.ts';
 import { countMovedBytes } from '../../process/v8-flags.ts';
 import { getDroppedBytes } from '../sandbox/output-file.ts';
-import { isFull } from './file-errors.ts';
+import { isFull, toFileError } from './file-errors.ts';
+import { findInvalidMatch, listNames, NOT_UTF8 } from './file-names.ts';
 import { listSandbox, readSandbox } from './sandbox-operations.ts';
 import { readWholeFiles } from './whole-files.ts';
 
@@ -57,10 +47,12 @@ export const operations = {
     const found = await find(roots, path, mounts);
     const entry = toFileEntry(basename(path), await stat(found));
     if (entry.kind !== 'directory') return { entry, entries: [], more: false };
-    const names = (await readdir(found)).filter((name) => name > after).sort();
+    const names = (await listNames(found)).filter(({ name }) => name > after);
     const page = names.slice(0, limits.listPage);
     const entries = await Promise.all(
-      page.map((name) => statEntry(withVolumes(roots, mounts), found, name)),
+      page.map(({ name, isValid }) =>
+        isValid ? statEntry(withVolumes(roots, mounts), found, name) : toOtherEntry(name, NOT_UTF8),
+      ),
     );
     return { entry, entries, more: page.length < names.length };
   },
@@ -112,6 +104,8 @@ export const operations = {
     const paths: string[] = [];
     for await (const path of glob(pattern, { cwd: roots[0]! }))
       if (paths.push(path) > limits.artifactFilesPerTask) break;
+    const invalid = await findInvalidMatch(roots[0]!, pattern);
+    if (invalid !== undefined) throw new MesozooError('NO_FILE', `${invalid}: ${NOT_UTF8}`);
     const locate = await findDirectories(roots, paths);
     return paths.map((path) => {
       const onHost = locate(path);
@@ -242,11 +236,16 @@ async function statEntry(roots: Roots, directory: string, name: string): Promise
       () => linkStats,
     );
     return toFileEntry(name, target.isFile() ? target : linkStats);
-  } catch {
-    // The task has removed the entry since the listing, or the account may not search the
-    // directory.
-    return { name, kind: 'other', bytes: 0, modifiedAtMs: 0, inode: 0, createdAtMs: 0, mode: 0 };
+  } catch (error) {
+    // The task has removed the entry since the listing.
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return toOtherEntry(name);
+    return toOtherEntry(name, toFileError(error).message);
   }
+}
+
+function toOtherEntry(name: string, error?: string): FileEntry {
+  const zeros = { bytes: 0, modifiedAtMs: 0, inode: 0, createdAtMs: 0, mode: 0 };
+  return { name, kind: 'other', ...zeros, ...(error !== undefined && { error }) };
 }
 
 function toFileEntry(name: string, found: Stats): FileEntry {

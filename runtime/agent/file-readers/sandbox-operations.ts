@@ -8,17 +8,23 @@ import type { FileAccessError, SandboxEntry, SandboxPiece } from '#actors/ports/
 import { limits } from '#protocol/core/limits.ts';
 import { getDroppedBytes } from '../sandbox/output-file.ts';
 import { O_PATH } from '../sandbox/task-directory.ts';
+import { compareNames, decodeName, type ListedName } from './file-names.ts';
 
 export function listSandbox(root: string, path: string) {
   return withFileInside<SandboxEntry[]>(root, path, async (fdPath, stats) => {
     if (!stats.isDirectory()) return [];
-    const names: string[] = [];
-    for await (const { name } of await opendir(fdPath))
-      if (names.push(name) > limits.directoryEntriesListed) return { refused: 'crowded' };
+    const names: (ListedName & { readonly bytes: Buffer })[] = [];
+    // Latin-1 preserves every byte of a name.
+    for await (const { name } of await opendir(fdPath, { encoding: 'latin1' })) {
+      const bytes = Buffer.from(name, 'latin1');
+      if (names.push({ ...decodeName(bytes), bytes }) > limits.directoryEntriesListed)
+        return { refused: 'crowded' };
+    }
     const [owners, groups] = await Promise.all([readNames('/etc/passwd'), readNames('/etc/group')]);
     const entries: SandboxEntry[] = [];
-    for (const name of names.sort()) {
-      const found = await lstat(join(fdPath, name)).catch((error: NodeJS.ErrnoException) => {
+    for (const { name, bytes: rawName } of names.sort(compareNames)) {
+      const entryPath = Buffer.concat([Buffer.from(`${fdPath}/`), rawName]);
+      const found = await lstat(entryPath).catch((error: NodeJS.ErrnoException) => {
         if (error.code === 'ENOENT') return undefined; // removed meanwhile
         throw error;
       });

@@ -188,7 +188,8 @@ async function findAll(patterns: readonly string[], { read, roots }: ArtifactOri
     const entries = entry
       ? [{ ...entry, path: match }]
       : walk((...page) => read('list', roots, ...page), match);
-    for await (const { path, kind, mode, bytes } of entries) {
+    for await (const { path, kind, mode, bytes, error } of entries) {
+      if (error !== undefined) throw noFile(`${path}: ${error}`);
       if (kind === 'other')
         throw noFile(`${path} is not a regular file of the task; pack it with tar`);
       if (kind === 'file') files.set(path, { path, mode, bytes });
