@@ -58,6 +58,7 @@ test('elements are chosen by range or state, and keep index and value', () => {
   const id = cluster.submit({ name: 'n', array: { values: ['a', 'b', 'c'] } });
   cluster.run(1000);
   const { taskId } = cluster.ask('task.retry', { taskId: id, elements: '2-9' });
+  cluster.run(1000);
   expect(cluster.get(taskId as string).request.array).toEqual({
     indices: '2-3',
     values: ['b', 'c'],
@@ -138,4 +139,91 @@ test('a retry applies changes to the new task, singly and in bulk, and rejects u
     expect(cluster.get(again).request.array).toEqual({ indices: '1,3', atOnce: 1, maxFails: 7 });
     expect(cluster.get(`${again}_3`).attempt?.resources.mem).toBe(500);
   }
+});
+
+/** The odd elements of the array have failed. From now on, each run is recorded and finishes. */
+function startMended() {
+  const { cluster, agent } = started();
+  const id = cluster.submit({ name: 'n', array: { indices: '1-8' } });
+  cluster.run(2000);
+  const fail = agent.onLaunch;
+  const runs: number[] = [];
+  const finish: typeof fail = ({ attemptId, info }) => {
+    const index = info.command?.environment?.variables?.find((one) => one.name === 'MESOZOO_INDEX');
+    if (index !== undefined) runs.push(Number(index.value));
+    agent.finish(attemptId);
+  };
+  agent.onLaunch = finish;
+  const failOnce = (retry: object) => {
+    agent.onLaunch = fail;
+    cluster.ask('task.retry', retry);
+    cluster.run(1000);
+    agent.onLaunch = finish;
+  };
+  return { cluster, id, runs, failOnce };
+}
+
+type Retry = (id: string) => [endpoint: 'task.retry' | 'task.bulk', request: object];
+const ofSome: Record<string, Retry> = {
+  'an element': (id) => ['task.retry', { taskId: `${id}_3` }],
+  'a range': (id) => ['task.retry', { taskId: id, elements: '3' }],
+};
+const ofMany: Record<string, Retry> = {
+  'the array': (id) => ['task.retry', { taskId: id }],
+  'a name': () => ['task.bulk', { do: 'retry', name: 'n' }],
+  'a state': (id) => ['task.bulk', { do: 'retry', array: id, states: ['TASK_FAILED'] }],
+  'a search': () => ['task.bulk', { do: 'retry', search: 'state:failed' }],
+};
+
+test.each(
+  Object.keys(ofMany).flatMap((many) =>
+    Object.keys(ofSome).flatMap((some) => [0, 1000].map((ms) => [many, some, ms] as const)),
+  ),
+)('a retry of %s skips %s that was retried %i ms before', (many, some, ms) => {
+  const { cluster, id, runs } = startMended();
+  const { taskId } = cluster.ask(...ofSome[some]!(id));
+  cluster.run(ms);
+  expect(cluster.ask('task.explain', { taskId: `${id}_3` }).retriedAs).toContain(taskId);
+  expect(cluster.ask('task.explain', { taskId: id }).alreadyRetried).toBe(1);
+  const [endpoint, fields] = ofMany[many]!(id);
+  const request = { ...fields, idempotencyKey: 'again' };
+  const { state, ...reply } = cluster.ask(endpoint, request);
+  expect(reply.alreadyRetried).toBe(1);
+  expect(cluster.ask(endpoint, request)).toMatchObject(reply);
+  cluster.run(1000);
+  expect(cluster.ask('task.bulk', { do: 'retry', search: 'state:failed' })).toMatchObject({
+    count: 0,
+    alreadyRetried: 4,
+  });
+  expect(cluster.refusal('task.retry', { taskId: id }).message).toContain('has a retry');
+  expect(runs.sort()).toEqual([1, 3, 5, 7]);
+});
+
+test.each(Object.keys(ofMany))('a retry of %s runs once what has failed again', (many) => {
+  const { cluster, id, runs, failOnce } = startMended();
+  failOnce({ taskId: `${id}_3` });
+  failOnce({ taskId: id, elements: '3,5' });
+  cluster.ask(...ofMany[many]!(id));
+  cluster.run(1000);
+  expect(runs.sort()).toEqual([1, 3, 5, 7]);
+});
+
+test('the key of a retry is refused for other elements', () => {
+  const { cluster, id } = startMended();
+  const request = { taskId: id, elements: '1', idempotencyKey: 'one' };
+  expect(cluster.ask('task.retry', request).taskId).toBe(cluster.ask('task.retry', request).taskId);
+  expect(cluster.refusal('task.retry', { ...request, elements: '3' }).message).toContain('other');
+});
+
+test('a dependent is retried once each element has finished in some retry', () => {
+  const { cluster, id, runs } = startMended();
+  const dependent = cluster.submit({ name: 'dependent', dependsOn: [id] });
+  cluster.ask('task.retry', { taskId: id, elements: '1,3' });
+  cluster.run(1000);
+  expect(cluster.refusal('task.retry', { taskId: dependent }).message).toContain('first');
+  cluster.ask('task.retry', { taskId: id, elements: '5,7' });
+  cluster.run(1000);
+  const { taskId } = cluster.ask('task.retry', { taskId: dependent });
+  cluster.run(1000);
+  expect([cluster.get(taskId as string).state, runs]).toEqual(['TASK_FINISHED', [1, 3, 5, 7]]);
 });

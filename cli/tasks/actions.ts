@@ -22,8 +22,8 @@ import { exitCodes } from '../core/exit-codes.ts';
 import { addClusterOptions } from '../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../core/run-command.ts';
 import { formatState } from '../format/labels.ts';
-import { findLiveTask, findTask, isPattern } from './lookup.ts';
-import { selectTasks, splitByRun } from './selector.ts';
+import { findLiveTask, findTask, findWholeRun, isPattern } from './lookup.ts';
+import { selectRetried, selectTasks } from './selector.ts';
 
 /**
  * An action on tasks. Its name is both the command and the request that is sent for a single task.
@@ -143,7 +143,7 @@ export async function runOnEach(
           `${action} takes a whole array, or one of the elements listed by: mesozoo ps --array ${selection.task.number}`,
         );
       const parts =
-        action === 'retry' ? await splitByRun(connection, word, selection, 'skip') : [selection];
+        action === 'retry' ? await selectRetried(connection, word, selection) : [selection];
       // A part may be the earlier retry of a single element. That is a plain task whose
       // MESOZOO_INDEX is the element, so the request names no `elements` for it.
       for (const { task, elements } of parts) {
@@ -153,6 +153,7 @@ export async function runOnEach(
           ...(await fields()),
         });
         done.push(reply);
+        if ('alreadyRetried' in reply) reportRetried(context, Number(reply.alreadyRetried));
         // A retry is a new task, with a number of its own.
         const number = formatTaskNumber(action === 'retry' ? reply : task);
         if (action === 'retry' && (task.request.stdin ?? task.request.terminal) !== undefined)
@@ -209,12 +210,18 @@ async function runInBulk(
     context.printJson({ count, taskIds, ...(sparedServices.length > 0 && { sparedServices }) });
   else context.print(`${action}: ${pluralize(count, 'task')}\n`);
   if (sparedServices.length > 0) context.report(`mesozoo: ${formatSparedServices(sparedServices)}`);
+  const alreadyRetried = replies.reduce((all, reply) => all + (reply.alreadyRetried ?? 0), 0);
+  if (alreadyRetried > 0) reportRetried(context, alreadyRetried);
   for (const { skipped } of replies)
     if (skipped !== undefined)
       context.report(
         `mesozoo: ${skipped.count} skipped: ${await abbreviateTaskIds(connection, skipped.reason)}`,
       );
   return count === 0 && replies.some(({ skipped }) => skipped) ? exitCodes.failed : exitCodes.ok;
+}
+
+function reportRetried(context: Context, count: number): void {
+  context.report(`mesozoo: ${count} skipped: retried already`);
 }
 
 async function buildFilters(
@@ -234,7 +241,8 @@ async function buildFilters(
   };
   const filters: BulkFields[] = words.length === 0 ? [common] : [];
   for (const word of words) {
-    const task = isPattern(word) ? undefined : await findTask(connection, word);
+    const named = isPattern(word) ? undefined : await findTask(connection, word);
+    const task = named && action === 'retry' ? await findWholeRun(connection, word, named) : named;
     // With --state or --agent, an array stands for its elements: `kill sweep --state queued` kills
     // those that still wait. Otherwise a name selects all tasks of that name, and a number or id
     // selects one.

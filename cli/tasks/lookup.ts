@@ -86,16 +86,10 @@ export async function resolveElements(
   findRun(index: number): TaskView;
   getElementId(index: number): string;
 }> {
-  const runs: { run: TaskView; indices: Indices | undefined }[] = [];
-  for (let run: TaskView | undefined = task; run !== undefined;) {
-    const { array, labels }: TaskView['request'] = run.request;
-    runs.push({ run, indices: array && getArrayIndices(array) });
-    if (word !== task.name || labels?.retryOf === undefined) break;
-    const earlier = await getTask(connection, labels.retryOf.replace(/_\d+$/, ''));
-    // The history may no longer have the earlier run. `retryOf` is only a label, so we also require
-    // falling numbers, which rules out a cycle.
-    run = earlier !== undefined && earlier.number < run.number ? earlier : undefined;
-  }
+  const runs = (await listRuns(connection, word, task)).map((run) => ({
+    run,
+    indices: run.request.array && getArrayIndices(run.request.array),
+  }));
   // The retry of a single element is a plain task, which has its index only in its environment.
   const isElement = (run: TaskView, index: number) =>
     !run.request.array && run.request.env.MESOZOO_INDEX === String(index);
@@ -111,6 +105,47 @@ export async function resolveElements(
       return isElement(run, index) ? run.taskId : `${run.taskId}_${index}`;
     },
   };
+}
+
+/**
+ * The newest task of an array's name may be the retry of only some elements. Returns the latest run
+ * that stands for the whole array.
+ */
+export async function findWholeRun(
+  connection: Connection,
+  word: string,
+  task: TaskView,
+): Promise<TaskView> {
+  const runs = await listRuns(connection, word, task);
+  let run = runs.at(-1)!;
+  if (runs.length === 1 || run.array === undefined) return task;
+  for (;;) {
+    const { retriedAs } = await connection.call('task.explain', { taskId: run.taskId });
+    const successor = runs.find(({ taskId }) => taskId === retriedAs);
+    if (successor === undefined) return run;
+    run = successor;
+  }
+}
+
+/** If `word` is the name of a retry, returns the first run with all its retries, the newest first. */
+async function listRuns(connection: Connection, word: string, task: TaskView): Promise<TaskView[]> {
+  const getEarlierId = ({ request }: TaskView) => request.labels?.retryOf?.replace(/_\d+$/, '');
+  const runs = new Map([[task.taskId, task]]);
+  let first = task;
+  while (word === task.name && getEarlierId(first) !== undefined) {
+    const earlier = await getTask(connection, getEarlierId(first)!);
+    // The history may no longer have the earlier run. `retryOf` is only a label, so we also require
+    // falling numbers, which rules out a cycle.
+    if (earlier === undefined || earlier.number >= first.number) break;
+    first = earlier;
+    runs.set(first.taskId, first);
+  }
+  if (first !== task && first.array !== undefined) {
+    const filter = { name: task.name, owner: task.owner, sinceMs: first.submittedAtMs };
+    for (const run of await listTasks(connection, { ...filter, order: 'oldest' }))
+      if (runs.has(getEarlierId(run) ?? '')) runs.set(run.taskId, run);
+  }
+  return [...runs.values()].sort((a, b) => b.number - a.number);
 }
 
 /**

@@ -8,7 +8,13 @@ import {
 } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { findTask, listTaskPages, resolveElements, type TaskFilter } from './lookup.ts';
+import {
+  findTask,
+  findWholeRun,
+  listTaskPages,
+  resolveElements,
+  type TaskFilter,
+} from './lookup.ts';
 
 export interface Selection {
   readonly task: TaskView;
@@ -68,6 +74,16 @@ export async function splitByRun(
   const count = [...byRun.values()].reduce((sum, { size }) => sum + size, 0);
   if (count === 0 || (missing === 'keep' && count < indices.count)) return [selection];
   return [...byRun].map(([run, some]) => ({ task: run, elements: some.toString() }));
+}
+
+/** Returns what a retry of the selection must name. */
+export async function selectRetried(
+  connection: Connection,
+  word: string,
+  selection: Selection,
+): Promise<Selection[]> {
+  if (selection.indices !== undefined) return splitByRun(connection, word, selection, 'skip');
+  return [{ task: await findWholeRun(connection, word, selection.task) }];
 }
 
 /** Treats `TASK_7` as a one-element range while that element has not been created as a task yet. */

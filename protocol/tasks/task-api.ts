@@ -180,6 +180,8 @@ export const taskEndpoints = {
       count: number;
       taskIds: readonly string[];
       skipped?: { count: number; reason: string };
+      /** For a retry: how many tasks and elements were left out, because they have one. */
+      alreadyRetried?: number;
       /** The services whose tasks matched. They are affected only if `numbers` names them. */
       sparedServices?: readonly string[];
     }>(),
@@ -190,7 +192,7 @@ export const taskEndpoints = {
         : auditFrequent(auditSettings({ ...request, skipped: skipped?.count }).target),
     webUi: true,
   }),
-  /** For an array, retries the elements that did not finish. */
+  /** For an array, retries the elements that did not finish, unless their retry is under way or has. */
   'task.retry': defineEndpoint({
     description: 'Runs an ended task again, as a new task.',
     request: z.strictObject({
@@ -201,8 +203,8 @@ export const taskEndpoints = {
       changes: changes.optional().describe('As for `task.change`; they apply to the new task'),
       idempotencyKey: submitRequest.shape.idempotencyKey,
     }),
-    /** Describes the new task. */
-    reply: replyType<{ taskId: string; state: TaskState }>(),
+    /** Describes the new task, and how many elements it skips. */
+    reply: replyType<{ taskId: string; state: TaskState; alreadyRetried?: number }>(),
     permission: 'object',
     audit: auditTaskId,
     webUi: true,

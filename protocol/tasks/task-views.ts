@@ -186,6 +186,8 @@ export interface ExplainReply {
   readonly summary: string;
   /** For a task that has ended: the id of its first retry. */
   readonly retriedAs?: string;
+  /** For an ended array with up to 1,000 unsuccessful elements: how many of them a retry skips. */
+  readonly alreadyRetried?: number;
   /** Set if the task is waiting for something. */
   readonly waitingFor?:
     | 'dependencies'
@@ -263,7 +265,8 @@ export interface ExplainReply {
   readonly never?: true;
 }
 /** The result of a dry run: what would happen if the request were submitted now. */
-export interface PlanReply extends Omit<ExplainReply, 'taskId' | 'state' | 'retriedAs'> {
+export interface PlanReply
+  extends Omit<ExplainReply, 'taskId' | 'state' | 'retriedAs' | 'alreadyRetried'> {
   readonly runsNow: boolean;
   /** The number that the task would get. A dry run does not use it up. */
   readonly number: number;

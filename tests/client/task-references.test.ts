@@ -85,6 +85,18 @@ test.each(['A', 'A_2'])(
   },
 );
 
+test('the name of an array retries what no retry has finished, and finds each last run', async () => {
+  const { taskId } = submit('A', { array: { indices: '1-4' } });
+  ask('task.kill', { taskId, elements: '2-4' });
+  cluster.run(10_000);
+  for (const word of ['A_2', 'A_[3]', 'A']) {
+    await mesozoo(`retry ${word}`);
+    cluster.run(10_000);
+  }
+  expect(ask('task.get', { taskId: 4 }).request.array).toEqual({ indices: '4' });
+  expect(await mesozoo('wait A_[1-4]')).toMatch(/^1_1 .*\n2 .*\n3_3 .*\n4_4 /);
+});
+
 test('the elements of a singleton array run side by side, but not beside another of the name', () => {
   const singleton = { singleton: true, array: { indices: '1-2' } };
   submit('y', { singleton: true });

@@ -23,7 +23,7 @@ export function addRetry(program: Command, deps: CommandDeps): void {
     'after',
     `
 Each task runs as a new task, with the same directory and environment, and with the given changes. A filter or pattern
-skips tasks that have already been retried.
+skips tasks that have already been retried, and an array those elements whose retry is under way or has finished.
 
 Examples:
   mesozoo retry report

@@ -82,12 +82,13 @@ function applyAction(deps: BulkDeps, task: Task, request: BulkRequest): Task {
 /**
  * Targets for which `act` throws (for example, holding a running task) are skipped and counted in
  * the reply. The tasks of services are spared, unless the request names them or a cause, or kills
- * one-off commands.
+ * one-off commands. `narrow` returns what is left of a target, in the turn of its `act`.
  */
 export function* actOnEach<One extends Target>(
   { numbers, cause, do: action }: BulkRequest,
   targets: readonly One[],
   act: (target: One) => string,
+  narrow?: (target: One) => Steps<One | undefined>,
 ): Steps<TaskReplies['bulk']> {
   let count = 0;
   let skipped: TaskReplies['bulk']['skipped'];
@@ -103,9 +104,10 @@ export function* actOnEach<One extends Target>(
       continue;
     }
     try {
-      const id = act(target);
-      count += target.count;
-      if (taskIds.length < LISTED_IDS_MAX) taskIds.push(id);
+      const left = narrow ? yield* narrow(target) : target;
+      const id = left && act(left);
+      count += left?.count ?? 0;
+      if (id !== undefined && taskIds.length < LISTED_IDS_MAX) taskIds.push(id);
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       skipped = {

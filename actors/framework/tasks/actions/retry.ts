@@ -2,9 +2,8 @@
  * Retries an ended task by submitting a new one with the same owner, request, directory and
  * payload, except for the given changes. For an array, only the elements that did not finish are retried.
  *
- * The first retry of a task is its successor, whose id is derived from the task's id. Therefore the
- * ended task needs no update, a bulk retry can skip tasks that were already retried, and dependents
- * can wait for the successor.
+ * The first retry of all that a task has not finished is its successor, for which dependents can
+ * wait. Unless a request names the elements, it skips those whose retry is under way or has finished.
  */
 
 import type { CoordClient } from '#actors/client/contract.ts';
@@ -13,6 +12,7 @@ import { catchErrors } from '#actors/core/time-slicer.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { getArrayIndices, IndexSet, parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
@@ -31,7 +31,7 @@ import { findProducers, inheritArtifacts } from '../files/files.ts';
 import type { LeaseTracker } from '../lifecycle/lease-tracker.ts';
 import type { ArrayProgress } from '../model/array-progress.ts';
 import { Condition } from '../model/condition.ts';
-import { buildSuccessorKey, deriveSuccessorId } from '../model/identity.ts';
+import { buildRetryKey } from '../model/identity.ts';
 import { applyChanges, validateChanges } from '../model/request.ts';
 import { lacksContent, type SealedPayload, type Submission } from '../model/submission.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
@@ -43,6 +43,15 @@ import {
   requireKnownDependencies,
   resolveForRerun,
 } from '../store/dependencies.ts';
+import {
+  findRetriedAtOnce,
+  findRetriedElements,
+  findSuccessor,
+  getElementIndex,
+  listFurtherRetries,
+  listUnsuccessful,
+  type RetriedElements,
+} from '../store/retries.ts';
 import { findTask, type TaskStore } from '../store/task-store.ts';
 import { createFixedSenderError } from '../submit/admission.ts';
 import type { Entrance } from '../submit/entrances.ts';
@@ -69,15 +78,15 @@ interface RetryOptions {
   readonly elements?: string | undefined;
   readonly changes?: TaskChanges | undefined;
   readonly idempotencyKey?: string | undefined;
-  /** The idempotency key of the new task, if it differs from the key of the retry request. */
-  readonly ownKey?: string | undefined;
+  /** The selected elements that are left out. */
+  readonly retried?: RetriedElements | undefined;
 }
-export type RetryTarget = Target & Pick<RetryOptions, 'elements'>;
+export type RetryTarget = Target & Pick<RetryOptions, 'elements' | 'retried'>;
 type Payloads = ReadonlyMap<Task, SealedPayload | undefined>;
 
 /**
  * Fails with BAD_REQUEST if the task has not ended, has nothing left to run, or has a dependency
- * that cannot be met, with LEASE_ENDED, and as `requireKnownDependencies`.
+ * that cannot be met, with LEASE_ENDED or IDEMPOTENCY_CONFLICT, and as `requireKnownDependencies`.
  */
 export function retryTask(
   deps: RetryDeps,
@@ -86,7 +95,27 @@ export function retryTask(
   respond: (reply: TaskReplies['retry']) => void,
 ): void {
   requireControl(deps.caller, task);
-  prepareRerun(deps, [task], (payloads) => respond(resubmit(deps, task, options, payloads)));
+  const { elements, idempotencyKey } = options;
+  const earlier = elements === undefined ? undefined : findRepeat(deps.taskStore, task, options);
+  if (earlier?.array && earlier.request.array!.indices !== selectIndices(task, elements).toString())
+    throw new MesozooError(
+      'IDEMPOTENCY_CONFLICT',
+      `the idempotency key ${JSON.stringify(idempotencyKey)} was used for other elements, by task ${earlier.id}`,
+    );
+  function* retry(payloads: Payloads): Steps<TaskReplies['retry']> {
+    const skips = task.array !== undefined && task.chart.isFinal && elements === undefined;
+    const { retried, isDone } = skips ? yield* findSkipped(deps.taskStore, task, options) : {};
+    if (isDone)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `each unsuccessful element of task ${task.id} has a retry that is under way or has finished: to run one once more, name it`,
+      );
+    const reply = resubmit(deps, task, { ...options, retried }, payloads);
+    return { ...reply, ...(retried && { alreadyRetried: retried.all.size }) };
+  }
+  prepareRerun(deps, [task], (payloads) =>
+    deps.slicer.run(payloads, catchErrors(retry(payloads), respond, deps.refuse)),
+  );
 }
 
 /**
@@ -99,7 +128,7 @@ export function* retryBulk(
   respond: (reply: TaskReplies['bulk']) => void,
 ): Steps<void> {
   const { taskStore, caller } = deps;
-  const { array, dryRun, idempotencyKey, changes } = request;
+  const { array } = request;
   if (array !== undefined) requireControl(caller, findTask(taskStore, array));
   const states =
     request.states?.filter(isFinal) ?? finalTaskStates.filter((state) => state !== 'TASK_FINISHED');
@@ -116,19 +145,14 @@ export function* retryBulk(
     for (const [at, row] of found.entries()) {
       const task = taskStore.findListed(row, true);
       // The selection spans several turns, so a task may have left the history since it matched.
-      if (task && isRetryCandidate(taskStore, task, request)) targets.push({ task, count: 1 });
+      if (task !== undefined) targets.push({ task, count: 1 });
       if (at % READS_PER_STEP === READS_PER_STEP - 1) yield;
     }
     retryEach(deps, request, targets, respond);
-  } else if (dryRun || count === 0) respond({ count, taskIds: [] });
+  } else if (count === 0) respond({ count, taskIds: [] });
   else {
     const elements = found.map(({ id }) => id.split('_').at(-1)).join(',');
-    retryTask(
-      deps,
-      findTask(taskStore, array),
-      { elements, idempotencyKey, changes },
-      ({ taskId }) => respond({ count, taskIds: [taskId] }),
-    );
+    retryEach(deps, request, [{ task: findTask(taskStore, array), count, elements }], respond);
   }
 }
 
@@ -141,48 +165,74 @@ export function validateRetryCount(count: number): void {
     );
 }
 
-/**
- * False for a task that this request created, and for one that a different request has already
- * retried.
- */
-export function isRetryCandidate(taskStore: TaskStore, task: Task, request: RetryOptions): boolean {
-  const successor = findSuccessor(taskStore, task);
-  return (
-    !isCreatedBy(task, request) && (successor === undefined || isCreatedBy(successor, request))
-  );
-}
-
+/** Leaves out the tasks that the request itself has created, and counts those that have a retry. */
 export function retryEach(
   deps: RetryDeps,
   request: BulkRequest,
-  targets: readonly RetryTarget[],
+  matches: readonly RetryTarget[],
   respond: (reply: TaskReplies['bulk']) => void,
 ): void {
-  const run = (act: (target: RetryTarget) => string) =>
-    deps.slicer.run(targets, catchErrors(actOnEach(request, targets, act), respond, deps.refuse));
-  if (request.dryRun) {
-    run(({ task }) => requireControl(deps.caller, task).id);
+  const { taskStore, caller } = deps;
+  const { idempotencyKey, changes, dryRun } = request;
+  const targets = matches.filter(({ task }) => !isCreatedBy(task, request));
+  const countsElements = (request.search ?? request.array) !== undefined;
+  let alreadyRetried = 0;
+  function* narrow(target: RetryTarget): Steps<RetryTarget | undefined> {
+    const { task, elements, count } = target;
+    requireControl(caller, task);
+    const successor = findSuccessor(taskStore, task);
+    // A retry has a higher number, and may be in a part of the history that the leader lacks.
+    if (!dryRun && task.order < taskStore.archivedEarlierUpTo && successor === undefined)
+      taskStore.requireCompleteHistory?.();
+    // A successor that has failed stands for its task, unless the request names that array.
+    const isReplaced =
+      successor && request.array === undefined && !findRepeat(taskStore, task, request);
+    const { retried, isDone } = isReplaced
+      ? { isDone: true, retried: undefined }
+      : yield* findSkipped(taskStore, task, { elements, idempotencyKey });
+    const skippedCount = isDone ? count : (retried?.all.size ?? 0);
+    alreadyRetried += skippedCount;
+    if (isDone) return undefined;
+    return { ...target, retried, count: countsElements ? count - skippedCount : count };
+  }
+  const run = (act: (target: RetryTarget) => string) => {
+    const done = (reply: TaskReplies['bulk']) =>
+      respond({ ...reply, ...(alreadyRetried > 0 && { alreadyRetried }) });
+    deps.slicer.run(
+      targets,
+      catchErrors(actOnEach(request, targets, act, narrow), done, deps.refuse),
+    );
+  };
+  if (dryRun) {
+    run(({ task }) => task.id);
     return;
   }
-  const { idempotencyKey: key, changes } = request;
-  const retry = ({ task, elements }: RetryTarget, payloads: Payloads) => {
-    requireControl(deps.caller, task);
-    if (!isRetryCandidate(deps.taskStore, task, request))
-      throw new MesozooError('BAD_REQUEST', `task ${task.id} has been retried in the meantime`);
-    // The successor has a higher number, and may be in a part of the history that the leader lacks.
-    if (task.order < deps.taskStore.archivedEarlierUpTo && !findSuccessor(deps.taskStore, task))
-      deps.taskStore.requireCompleteHistory?.();
-    // Partial retries of several arrays create several tasks, which cannot share one idempotency
-    // key.
-    const ownKey = key && elements !== undefined ? `${key}/${task.order}` : key;
-    return resubmit(deps, task, { elements, idempotencyKey: key, ownKey, changes }, payloads)
-      .taskId;
-  };
   prepareRerun(
     deps,
     targets.map(({ task }) => task),
-    (payloads) => run((target) => retry(target, payloads)),
+    (payloads) =>
+      run(
+        ({ task, elements, retried }) =>
+          resubmit(deps, task, { elements, retried, idempotencyKey, changes }, payloads).taskId,
+      ),
   );
+}
+
+/** `isDone` says that nothing is left to retry. Throws BAD_REQUEST or NO_HISTORY. */
+function* findSkipped(
+  taskStore: TaskStore,
+  task: Task,
+  options: RetryOptions,
+): Steps<{ readonly retried?: RetriedElements; readonly isDone?: boolean }> {
+  const index = getElementIndex(task);
+  if (task.array === undefined && index === undefined) return {};
+  const indices = task.array ? selectIndices(task, options.elements) : IndexSet.parse(`${index}`);
+  const repeat = findRepeat(taskStore, task, options);
+  // A repeated request gets the reply of the first, whose own retry is no reason to skip.
+  const others = { find: (id: TaskId) => (id === repeat?.id ? undefined : taskStore.find(id)) };
+  const retried = yield* findRetriedElements(repeat ? others : taskStore, task, indices);
+  if (retried.all.size === 0) return {};
+  return { retried, isDone: repeat === undefined && retried.all.size === indices.size };
 }
 
 /** Throws BAD_REQUEST if the history has dropped what the task was submitted with. */
@@ -258,27 +308,34 @@ function resubmit(
   task: Task,
   options: RetryOptions,
   payloads: Payloads,
-): TaskReplies['retry'] {
+): TaskReplies['submit'] {
   const { id, chart, request } = task;
-  const { elements, idempotencyKey, ownKey = idempotencyKey, changes = {} } = options;
+  const { elements, idempotencyKey, retried, changes = {} } = options;
   refuseForService(task, 'retried');
   refuseIfCompacted(task, 'be retried');
   if (!chart.isFinal && elements === undefined)
     throw new MesozooError('BAD_REQUEST', `task ${id} has not ended: it is ${chart.state}`);
-  const successor = findSuccessor(taskStore, task);
-  if (successor && isCreatedBy(successor, options))
-    return { taskId: successor.id, state: successor.chart.state };
+  const repeat = findRepeat(taskStore, task, options);
+  if (repeat !== undefined)
+    return { taskId: repeat.id, number: repeat.order, state: repeat.chart.state };
   validateChanges(id, request, changes);
   leases.requireLive(getSubmittedTask(task));
-  const array = selectRetryElements(task, elements);
+  if (task.array === undefined && elements !== undefined)
+    throw new MesozooError('BAD_REQUEST', `elements: task ${id} is not an array`);
+  const indices = task.array && selectIndices(task, elements);
   // Only a retry of everything that did not finish becomes the successor. A retry of some elements
   // must not, because dependents would wait for it in place of the whole array.
-  const isWhole =
+  const isSuccessor =
     chart.isFinal &&
-    (elements === undefined || array!.indices === listUnsuccessful(task).toString());
+    (elements === undefined || indices!.toString() === listUnsuccessful(task).toString()) &&
+    (retried === undefined || canReplace(task, retried, retried.all.size)) &&
+    findSuccessor(taskStore, task) === undefined;
+  for (const index of retried?.all ?? []) indices!.delete(index);
+  const array = indices && buildArray(task, indices);
+  const number = isSuccessor ? undefined : listFurtherRetries(taskStore, task).length + 1;
   const identity = {
     labels: { ...request.labels, retryOf: id, retryKey: idempotencyKey ?? '' },
-    idempotencyKey: isWhole && successor === undefined ? buildSuccessorKey(task) : ownKey,
+    idempotencyKey: buildRetryKey(task, number),
   };
   if (isSender(request)) {
     if (options.changes !== undefined) throw createFixedSenderError(request);
@@ -316,8 +373,20 @@ function resubmit(
   });
 }
 
-function findSuccessor(taskStore: TaskStore, task: Task): Task | undefined {
-  return taskStore.find(deriveSuccessorId(task));
+/**
+ * Whether dependents may take `count` elements as finished, because their retries have. They would
+ * not get the artifacts of those.
+ */
+function canReplace({ request }: Task, { finished }: RetriedElements, count: number): boolean {
+  return finished.size === count && !request.artifacts?.length;
+}
+
+/** Returns the retry that an earlier delivery of the same request has created. */
+function findRepeat(taskStore: TaskStore, task: Task, options: RetryOptions): Task | undefined {
+  if (options.idempotencyKey === undefined) return undefined;
+  return [findSuccessor(taskStore, task), ...listFurtherRetries(taskStore, task)].find(
+    (retry) => retry && isCreatedBy(retry, options),
+  );
 }
 
 /** Whether the task was created by an earlier delivery of the same retry request. */
@@ -325,15 +394,9 @@ function isCreatedBy({ request }: Task, { idempotencyKey }: RetryOptions): boole
   return idempotencyKey !== undefined && request.labels?.retryKey === idempotencyKey;
 }
 
-/**
- * Selects the array elements to retry. Each keeps its index, because its file names depend on it.
- */
-function selectRetryElements(task: Task, elements: string | undefined): TaskRequest['array'] {
-  const { id, request, array: progress } = task;
-  if (progress === undefined) {
-    if (elements === undefined) return undefined;
-    throw new MesozooError('BAD_REQUEST', `elements: task ${id} is not an array`);
-  }
+/** Returns the indices of the array's elements to retry. Throws BAD_REQUEST if there are none. */
+function selectIndices(task: Task, elements: string | undefined): IndexSet {
+  const [{ id }, progress] = [task, task.array!];
   // Without `elements` the array has ended, and so have all of its elements.
   const indices = elements === undefined ? listUnsuccessful(task) : new IndexSet();
   for (const index of elements === undefined ? [] : listExisting(progress, elements)) {
@@ -348,12 +411,17 @@ function selectRetryElements(task: Task, elements: string | undefined): TaskRequ
         ? `all elements of task ${id} have finished`
         : `task ${id} has no such elements`,
     );
+  return indices;
+}
+
+/** Each element keeps its index, because its file names depend on it. */
+function buildArray({ request, array: progress }: Task, indices: IndexSet): TaskRequest['array'] {
   const { values } = request.array!;
   return {
     ...request.array,
     indices: indices.toString(),
     ...(values && {
-      values: [...indices].map((index) => values[progress.elements.positionOf(index)!]!),
+      values: [...indices].map((index) => values[progress!.elements.positionOf(index)!]!),
     }),
   };
 }
@@ -364,17 +432,6 @@ function* listExisting({ elements }: ArrayProgress, selection: string): Generato
   const [fewer, more] =
     selected.count < elements.count ? [selected, elements] : [elements, selected];
   for (const index of fewer) if (more.positionOf(index) !== undefined) yield index;
-}
-
-function listUnsuccessful({ array }: Task): IndexSet {
-  const { unsuccessful, elements } = array!;
-  const indices = new IndexSet();
-  for (const [first, last] of unsuccessful.ranges()) {
-    const [from, to] = [elements.at(first), elements.at(last)];
-    if (to - from === last - first) indices.addRange(from, to);
-    else for (let at = first; at <= last; at++) indices.add(elements.at(at));
-  }
-  return indices;
 }
 
 /**
@@ -405,6 +462,10 @@ function remapDependencies(
       last = next;
     const hasFailed = last.chart.state !== 'TASK_FINISHED' && (last === on || last.chart.isFinal);
     if (hasFailed && task.request.dependsOnAny) return dependency;
+    // Its elements have been retried in several parts.
+    const retried = hasFailed && on.chart.isFinal && on.array && findRetriedAtOnce(taskStore, on);
+    if (retried && retried.all.size > 0 && canReplace(on, retried, on.array!.unsuccessful.size))
+      return [];
     if (hasFailed)
       throw new MesozooError(
         'BAD_REQUEST',

@@ -24,13 +24,15 @@ export function deriveTaskId(idempotencyKey: string, owner: string): TaskId {
   return `key-${hash.slice(0, 16)}` as TaskId;
 }
 
-/** Returns the idempotency key of the task's first retry (actions/retry.ts). */
-export function buildSuccessorKey({ id, order }: Task): string {
-  return `${AUTOMATIC_KEY_PREFIX}retry-${order}-${id}`;
+type Retried = Pick<Task, 'id' | 'order' | 'owner'>;
+
+/** Returns the idempotency key of the task's successor, or of its further retry `number`. */
+export function buildRetryKey({ id, order }: Retried, number?: number): string {
+  return `${AUTOMATIC_KEY_PREFIX}retry${number ?? ''}-${order}-${id}`;
 }
 
-export function deriveSuccessorId(task: Task): TaskId {
-  return deriveTaskId(buildSuccessorKey(task), task.owner);
+export function deriveRetryId(task: Retried, number?: number): TaskId {
+  return deriveTaskId(buildRetryKey(task, number), task.owner);
 }
 
 /** Generates an id from the name and 40 random bits. It must be unique, but need not be secret. */

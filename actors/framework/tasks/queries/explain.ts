@@ -16,11 +16,16 @@ import { listPrerequisites } from '../lifecycle/prerequisites.ts';
 import { formatMissingDirectory } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
 import { formatChecks } from '../model/checks.ts';
-import { deriveSuccessorId } from '../model/identity.ts';
 import { describeRequeueLimit, findRequeue } from '../model/requeues.ts';
 import { hasBorrowed } from '../model/revocable.ts';
 import { getHoldCause, getSubmittedTask, isNonRetryable, type Task } from '../model/task.ts';
 import { createRunnableFilter, summarizeDependencies } from '../store/dependencies.ts';
+import {
+  findElementRetry,
+  findRetriedAtOnce,
+  findSuccessor,
+  getElementIndex,
+} from '../store/retries.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { mayControlTask } from './authorization.ts';
 
@@ -37,9 +42,8 @@ type Explanation = Omit<ExplainReply, 'taskId' | 'state'>;
 
 export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
   const reply = addLostInputs(deps, task, explainCurrentState(deps, task));
-  const retriedAs = task.chart.isFinal && findRetryId(deps.taskStore, task);
-  if (retriedAs) return { ...reply, retriedAs };
-  const requeue = task.chart.isFinal ? undefined : findRequeue(task);
+  if (task.chart.isFinal) return { ...reply, ...describeRetries(deps.taskStore, task) };
+  const requeue = findRequeue(task);
   if (requeue === undefined) return reply;
   const mayControl = mayControlTask(deps.caller, task);
   const cause = formatRequeue(mayControl ? requeue : { ...requeue, message: undefined });
@@ -47,16 +51,18 @@ export function explainTask(deps: ExplainDeps, task: Task): ExplainReply {
   return { ...reply, summary };
 }
 
-/** An element is retried by itself, or as the same index of its array's retry. */
-function findRetryId(taskStore: TaskStore, task: Task): string | undefined {
-  const own = taskStore.findIfReadable(deriveSuccessorId(task));
-  const [, arrayId, index] = /^(.+)_(\d+)$/.exec(task.id) ?? [];
-  if (own !== undefined || arrayId === undefined) return own?.id;
-  const array = taskStore.findIfReadable(arrayId as TaskId);
-  const retry = array && taskStore.findIfReadable(deriveSuccessorId(array));
-  if (retry?.array?.elements.positionOf(Number(index)) === undefined) return undefined;
-  // The retry may not have created the element yet.
-  return (taskStore.findIfReadable(`${retry.id}_${index}` as TaskId) ?? retry).id;
+function describeRetries(
+  taskStore: TaskStore,
+  task: Task,
+): Pick<ExplainReply, 'retriedAs' | 'alreadyRetried'> {
+  const tasks = { find: (id: TaskId) => taskStore.findIfReadable(id) };
+  const index = getElementIndex(task);
+  const run = index === undefined ? undefined : findElementRetry(tasks, task, index);
+  // A retry of the array may not have created the element yet.
+  const element = run?.array && tasks.find(`${run.id}_${index}` as TaskId);
+  const retriedAs = (element ?? run ?? findSuccessor(tasks, task))?.id;
+  const alreadyRetried = task.array && findRetriedAtOnce(tasks, task)?.all.size;
+  return { ...(retriedAs && { retriedAs }), ...(alreadyRetried ? { alreadyRetried } : {}) };
 }
 
 /** Tells a task that still has to fetch its inputs that an agent has evicted some of them. */

@@ -12,7 +12,6 @@ import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import { applyToTargets, type BulkDeps, type BulkRequest, type Target } from '../actions/bulk.ts';
 import {
-  isRetryCandidate,
   type RetryDeps,
   type RetryTarget,
   retryEach,
@@ -182,7 +181,7 @@ export function* retryMatches(
   for (const { row, ended } of selected.sort((a, b) => a.row.number - b.row.number)) {
     const task = taskStore.findListed(row, true);
     // The search's index may still list a task that the history has pruned or compacted.
-    if (task !== undefined && !task.isCompacted && isRetryCandidate(taskStore, task, request))
+    if (task !== undefined && !task.isCompacted)
       targets.push({
         task,
         count: ended?.length ?? task.array?.unsuccessful.size ?? 1,

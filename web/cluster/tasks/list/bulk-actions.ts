@@ -40,17 +40,25 @@ const UNCONFIRMED_MAX = 10;
 
 const NOTHING: Reply = { count: 0, taskIds: [] };
 
-export function formatBulkReply({ count, skipped }: Reply, done: string): string {
+export function formatBulkReply({ count, skipped, alreadyRetried }: Reply, done: string): string {
   const rest =
     skipped && `; ${formatNumber(skipped.count)} skipped: ${formatMessage(skipped.reason)}`;
-  return `${formatNumber(count)} ${done}${rest ?? ''}.`;
+  const retried = alreadyRetried ? `; ${formatNumber(alreadyRetried)} retried already` : '';
+  return `${formatNumber(count)} ${done}${retried}${rest ?? ''}.`;
 }
 
 function addReplies(a: Reply, b: Reply): Reply {
   const first = a.skipped ?? b.skipped;
   const skipped = first && { ...first, count: (a.skipped?.count ?? 0) + (b.skipped?.count ?? 0) };
   const sparedServices = [a, b].flatMap((one) => one.sparedServices ?? []);
-  return { count: a.count + b.count, taskIds: [], sparedServices, ...(skipped && { skipped }) };
+  const alreadyRetried = (a.alreadyRetried ?? 0) + (b.alreadyRetried ?? 0);
+  return {
+    count: a.count + b.count,
+    taskIds: [],
+    sparedServices,
+    alreadyRetried,
+    ...(skipped && { skipped }),
+  };
 }
 
 async function countAll(searches: readonly string[]) {
@@ -134,17 +142,19 @@ export function BulkActions({ searches, clear }: BulkActionsProps): VNode {
   const refusals = new Set(
     value?.replies.flatMap((one) => (one.count === 0 && one.skipped?.reason) || []),
   );
+  const alreadyRetried = value?.replies.find((one) => one.alreadyRetried)?.alreadyRetried ?? 0;
   const commandAction = hovered ?? [...shown][0];
   return html`<div class="bulk-actions" role="group" aria-label="Actions on the selected tasks">
     <b>${value === undefined || isStale ? 'Counting …' : `${formatNumber(value.found)} selected`}</b>
     <button type="button" class="link" onClick=${clear}>Clear</button>
     ${buttons}
     ${[...refusals].map((reason) => html`<small>${toSentence(formatMessage(reason))}</small>`)}
+    ${alreadyRetried > 0 && html`<small>${formatNumber(alreadyRetried)} retried already.</small>`}
     ${spared.length > 0 && html`<small>Services are left alone: ${spared.join(', ')}.</small>`}
     ${error !== undefined && !error.isTransient && html`<span class="failed">${error.message}</span>`}
     ${
       value !== undefined &&
-      shown.size + spared.length === 0 &&
+      shown.size + spared.length + alreadyRetried === 0 &&
       html`<small>No action applies. To retry finished tasks, search for state:finished.</small>`
     }
     ${commandAction && searches.length === 1 && html`<${Command} text=${`mesozoo ${commandAction.name} --search ${quoteShellWordIfNeeded(subject)}`} />`}

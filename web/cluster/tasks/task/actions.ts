@@ -29,11 +29,19 @@ export interface TaskActionsProps {
   readonly task: TaskView;
   readonly isHeld: boolean;
   readonly retriedAs: string | undefined;
+  /** How many of an array's unsuccessful elements a retry skips. */
+  readonly alreadyRetried: number | undefined;
   /** If the user lacks permission: who has it. */
   readonly denied: string | undefined;
 }
 
-export function TaskActions({ task, isHeld, retriedAs, denied }: TaskActionsProps): VNode {
+export function TaskActions({
+  task,
+  isHeld,
+  retriedAs,
+  alreadyRetried = 0,
+  denied,
+}: TaskActionsProps): VNode {
   const { taskId, array } = task;
   const [hovered, setHovered] = useState<TaskAction>();
   const key = useRef(newIdempotencyKey());
@@ -59,13 +67,13 @@ export function TaskActions({ task, isHeld, retriedAs, denied }: TaskActionsProp
     const affected =
       array &&
       (action === 'retry'
-        ? array.unsuccessful
+        ? array.unsuccessful - alreadyRetried
         : array.waiting + (action === 'kill' ? array.running : 0));
     // Hold and Release share one button, so that it keeps the focus.
     return html`<span key=${action === 'release' ? 'hold' : action} onPointerEnter=${onHover} onFocusIn=${onHover}><${Action}
       label=${affected === undefined ? labels[action] : `${labels[action]}: ${formatNumber(affected)}`}
       kind=${action === 'kill' ? 'danger' : undefined}
-      disabled=${denied !== undefined}
+      disabled=${denied !== undefined || (action === 'retry' && affected === 0)}
       confirm=${questions[action]}
       run=${() => run(action)}
     /></span>`;
@@ -75,6 +83,7 @@ export function TaskActions({ task, isHeld, retriedAs, denied }: TaskActionsProp
     <div class="buttons" role="group" aria-label="Task actions">
       ${retriedAs && html`<a class="button main" href=${buildHref('task', retriedAs)}>View its retry</a>`}
       ${buttons}
+      ${alreadyRetried > 0 && html`<small>${formatNumber(alreadyRetried)} retried already</small>`}
       <${ChartLink} class="button" of=${[`task.${taskId}`]} />
     </div>
     ${

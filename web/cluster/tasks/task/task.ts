@@ -31,6 +31,7 @@ interface TaskDetails {
   /** Present for a waiting or unreachable task. */
   readonly explanation?: ExplainReply;
   readonly retriedAs?: string | undefined;
+  readonly alreadyRetried?: number | undefined;
 }
 
 async function load(taskId: string): Promise<TaskDetails> {
@@ -39,7 +40,8 @@ async function load(taskId: string): Promise<TaskDetails> {
   const waits = groupOfState[state] === 'waiting' || (array?.waiting ?? 0) > 0;
   if (!(isFinal(state) || waits || state === 'TASK_UNREACHABLE')) return { task };
   const explanation = await sendRequest('task.explain', { taskId });
-  if (isFinal(state)) return { task, retriedAs: explanation.retriedAs };
+  const { retriedAs, alreadyRetried } = explanation;
+  if (isFinal(state)) return { task, retriedAs, alreadyRetried };
   // If an array only waits for its own elements, the Elements panel is explanation enough.
   if (explanation.waitingFor === 'end') return { task };
   const { summary, before, agents } = explanation;
@@ -68,7 +70,7 @@ export function Task(): VNode {
   </p>`;
 }
 
-function LoadedTask({ task, explanation, retriedAs }: TaskDetails): VNode {
+function LoadedTask({ task, explanation, retriedAs, alreadyRetried }: TaskDetails): VNode {
   const { array, attempt, request, owner } = task;
   const { query } = route.value;
   const rank = parseInteger(query.rank, 0, (request.gang?.ranks ?? 1) - 1) ?? 0;
@@ -82,7 +84,7 @@ function LoadedTask({ task, explanation, retriedAs }: TaskDetails): VNode {
   const explanationTitle = task.state === 'TASK_UNREACHABLE' ? 'Unreachable' : 'Scheduling';
   return html`<header class="task-head">
       <${Title} task=${task} />
-      <${TaskActions} task=${task} isHeld=${isHeld} retriedAs=${retriedAs} denied=${denied} />
+      <${TaskActions} task=${task} isHeld=${isHeld} retriedAs=${retriedAs} alreadyRetried=${alreadyRetried} denied=${denied} />
     </header>
     <div class="columns task">
       <div class="column">
