@@ -271,6 +271,7 @@ export class AgentActor implements Actor {
       this.agentId,
       [...(this.replayed?.attempts.keys() ?? [])],
       () => !this.registration.isNewcomer,
+      (attemptId) => this.sandboxes.markRead(attemptId),
     );
     if (this.replayed !== undefined) this.attempts.recover(this.replayed);
     if (this.options.onlyCleansUp) this.attempts.stopAdmitting();

@@ -1,6 +1,6 @@
 /** Which input files a task gets, and from which agents, on one master with fake agents. */
 import { expect, test } from 'vitest';
-import type { InputSource } from '#protocol/tasks/spec/task-files.ts';
+import type { FileAccess, InputSource } from '#protocol/tasks/spec/task-files.ts';
 import { MemoryHistory } from '../framework/tasks/history/memory-store.ts';
 import { SmallCluster } from './testing/small-cluster.ts';
 
@@ -26,6 +26,35 @@ function started(retention = {}) {
   const map = cluster.submit({ name: 'map', array: { indices: '1-3' }, artifacts: ['counts'] });
   return { cluster, finish, inputs, map };
 }
+
+test.each([
+  ['1.6', 1024 * 1024, true],
+  ['1.6', 100_000, false],
+  // An agent of release 1.5 would refuse the grant.
+  ['1.5', 1024 * 1024, false],
+])(
+  'in a cluster of version %s, %i bytes of output get a grant: %s',
+  (version, bytes, isGranted) => {
+    const cluster = new SmallCluster(version);
+    const master = cluster.master('m1');
+    cluster.lead(master);
+    const agent = Object.assign(cluster.agent('a1', master), { output: 'x'.repeat(bytes) });
+    const taskId = cluster.submit({ name: 'long', retry: { attempts: 2, delaySeconds: 0 } });
+    cluster.run(100);
+    const attemptId = cluster.attempt(taskId);
+    agent.run(attemptId);
+    agent.status(attemptId, 'TASK_FAILED', { reason: 'REASON_COMMAND_EXITED', exitCode: 1 });
+    cluster.run(2_000);
+    expect(cluster.get(taskId).attempts).toBe(2);
+    const access = cluster.ask('task.output', { taskId, attempt: 1 }).access as
+      | FileAccess
+      | undefined;
+    expect(access !== undefined).toBe(isGranted);
+    if (access === undefined) return;
+    const signed = Buffer.from(access.grant, 'base64url').toString();
+    expect(signed).toContain(`"to":"output","attemptId":"${attemptId}"`);
+  },
+);
 
 test('a reduce gets the files of all elements, or of those that it names', () => {
   const { cluster, finish, inputs, map } = started();

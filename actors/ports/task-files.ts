@@ -77,8 +77,14 @@ export interface TaskFiles {
    * Must be called first. Starts serving on the agent's subject, and deletes the inputs of all
    * attempts not listed. An agent that starts from a copied data directory has the same subject as
    * its original, and both would answer. `mayAnswer` is false while this one may be such a copy.
+   * `onOutputRead` is called whenever a client reads an attempt's stdout or stderr.
    */
-  open(agentId: string, attemptIds: readonly string[], mayAnswer?: () => boolean): void;
+  open(
+    agentId: string,
+    attemptIds: readonly string[],
+    mayAnswer: () => boolean,
+    onOutputRead: (attemptId: string) => void,
+  ): void;
   /** Handles a `fileRequest` that arrived over HTTP. */
   answer(body: Uint8Array, done: (answer: HttpResponse) => void): void;
   /** Fetches the attempt's inputs, resuming the work of a previous agent process. */
@@ -112,7 +118,8 @@ export interface TaskFiles {
 /** Routes each callback through the actor's mailbox (`input`). */
 export function wrapTaskFiles(files: TaskFiles, input: (call: () => void) => void): TaskFiles {
   return {
-    open: (...args) => files.open(...args),
+    open: (agentId, attemptIds, mayAnswer, onOutputRead) =>
+      files.open(agentId, attemptIds, mayAnswer, (id) => input(() => onOutputRead(id))),
     answer: (body, done) => files.answer(body, (answer) => input(() => done(answer))),
     fetch: (place, done) => files.fetch(place, (result) => input(() => done(result))),
     fetchUris: (fetch, done) => files.fetchUris(fetch, (failure) => input(() => done(failure))),

@@ -3,8 +3,8 @@
  *
  * The fast path is the chunks that the agent publishes while this client holds a follow lease. Gaps
  * (output from before the lease, lost chunks, or those that a slow reader had no room for) are filled
- * with `task.output` requests, and long ones from the agent. Events can be lost too, so the task is
- * also polled.
+ * with `task.output` requests, and from the agent if a reply has a grant. Events can be lost too, so
+ * the task is also polled.
  */
 
 import { decodeEvent } from '#actors/client/request-client.ts';
@@ -12,13 +12,14 @@ import type { Timer } from '#actors/ports/actor.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { type ErrorCode, isTransient, MesozooError } from '#protocol/core/errors.ts';
 import { createSubjects, outputTopic } from '#protocol/nats/subjects.ts';
+import type { FileAccess } from '#protocol/tasks/spec/task-files.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { AttemptView, OutputChunk, TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { LineSplitter, type Lines } from '../format/line-splitter.ts';
 import { decodeReplyData } from '../format/reply-bytes.ts';
 import { sanitize } from '../format/sanitize.ts';
-import { DirectOutput, isLong } from './direct-output.ts';
+import type { AgentOutput } from './agent-output.ts';
 import { findTail, type OutputRange } from './tail.ts';
 
 export type Stream = 'stdout' | 'stderr';
@@ -136,6 +137,7 @@ interface Progress {
   readonly attemptId?: string;
   readonly offsets: Record<Stream, number>;
   readonly delivered: Set<Stream>;
+  agentOutput?: AgentOutput;
 }
 
 function createProgress(attemptId?: string): Progress {
@@ -150,7 +152,6 @@ class TaskStream {
   private readonly handlers: TaskStreamHandlers;
   private readonly subscriptions: { unsubscribe(): void }[] = [];
   private readonly lines = new Map<Stream, LineSplitter>();
-  private readonly direct: DirectOutput;
   private current = createProgress();
   /** The last attempt whose command has started. `current` may be a later launch. */
   private started: Progress | undefined;
@@ -178,7 +179,6 @@ class TaskStream {
     this.options = options;
     this.rank = options.rank ?? 0;
     this.handlers = handlers;
-    this.direct = new DirectOutput(connection, taskId, this.rank);
     for (const stream of options.streams) {
       if (options.tail !== undefined) this.skipped.add(stream);
       if (handlers.lines !== undefined) this.lines.set(stream, new LineSplitter());
@@ -346,7 +346,11 @@ class TaskStream {
     this.skipped.delete(stream);
   }
 
-  private async read(stream: Stream, offset: number, length?: number): Promise<OutputRange> {
+  private async read(
+    stream: Stream,
+    offset: number,
+    length?: number,
+  ): Promise<OutputRange & { access?: FileAccess }> {
     const { attempt = this.attemptNumber } = this.options;
     const request = {
       taskId: this.taskId,
@@ -375,10 +379,28 @@ class TaskStream {
     while (this.offsets[stream] < end) {
       await this.handlers.waitForReader?.();
       if (this.options.signal?.aborted) return;
-      let reply: OutputRange;
       try {
         if (this.skipped.has(stream)) await this.skipToTail(stream);
-        reply = await this.read(stream, this.offsets[stream]);
+        const from = this.offsets[stream];
+        const { data, offset, size, access } = await this.read(stream, from);
+        if (size < (end === Number.POSITIVE_INFINITY ? from : end))
+          throw new MesozooError(
+            'NO_OUTPUT',
+            `its ${stream} was shortened while it was being read`,
+          );
+        // The agent keeps only the end of rotated output, and has discarded the bytes we asked for.
+        if (offset > this.offsets[stream]) {
+          this.handlers.dropped?.(stream, offset - this.offsets[stream]);
+          this.offsets[stream] = offset;
+        }
+        this.deliver(stream, data, offset);
+        // A caller that has printed a part cannot start again.
+        waitsForOutput ||= isExpected;
+        end = Math.min(end, size);
+        if (size > end) this.isWakePending = true;
+        if (access !== undefined) await this.readInTurn(stream, end, access);
+        this.unavailableSinceMs = undefined;
+        if (data.length === 0) return;
       } catch (error) {
         if (!hasNoOutput(error)) throw error;
         // The task has finished, but its agent or the master is away, for example in a restart. The
@@ -392,45 +414,28 @@ class TaskStream {
         if (isExpected) this.handlers.missed?.(error);
         return;
       }
-      this.unavailableSinceMs = undefined;
-      // The agent keeps only the end of rotated output, and has discarded the bytes we asked for.
-      if (reply.offset > this.offsets[stream]) {
-        this.handlers.dropped?.(stream, reply.offset - this.offsets[stream]);
-        this.offsets[stream] = reply.offset;
-      }
-      const read = reply.data;
-      this.deliver(stream, read, reply.offset);
-      if (read.length === 0) return;
-      // A caller that has printed a part cannot start again.
-      waitsForOutput ||= isExpected;
-      end = Math.min(end, reply.size);
-      if (reply.size > end) this.isWakePending = true;
-      if (isLong(end - this.offsets[stream])) await this.readInTurn(stream, end);
     }
   }
 
-  private async readInTurn(stream: Stream, to: number): Promise<void> {
+  private async readInTurn(stream: Stream, to: number, access: FileAccess): Promise<void> {
     const { longReads = { last: Promise.resolve() } } = this.options;
-    const read = () => this.readFromAgent(stream, to);
+    const read = () => this.readFromAgent(stream, to, access);
     longReads.last = longReads.last.then(read, read);
     this.isCatchingUp = true;
-    await longReads.last;
-    this.isCatchingUp = false;
+    await longReads.last.finally(() => {
+      this.isCatchingUp = false;
+    });
   }
 
-  /** An agent refuses the attempt's id if the grant that we get is already for a later one. */
-  private async readFromAgent(stream: Stream, to: number): Promise<void> {
+  private async readFromAgent(stream: Stream, to: number, access: FileAccess): Promise<void> {
     await this.handlers.waitForReader?.();
-    // We do not know the id of an earlier attempt that the caller has named.
-    if ((this.options.attempt ?? this.attemptNumber) !== this.attemptNumber) return;
+    // Most commands never get here, and start faster without this module.
+    const { AgentOutput } = await import('./agent-output.ts');
+    this.current.agentOutput ??= new AgentOutput(this.connection);
     let from = this.offsets[stream];
-    for await (const data of this.direct.read({
-      attemptId: this.current.attemptId,
-      stream,
-      from,
-      to,
-    })) {
+    for await (const data of this.current.agentOutput.read(access, stream, from, to)) {
       if (this.options.signal?.aborted) return;
+      this.unavailableSinceMs = undefined;
       this.deliver(stream, data, from);
       from += data.length;
       await this.handlers.waitForReader?.();

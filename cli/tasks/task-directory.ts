@@ -6,7 +6,7 @@
 import { hostname } from 'node:os';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import { isTransient, MesozooError } from '#protocol/core/errors.ts';
-import type { FileReplies, FileRequestBody } from '#protocol/tasks/spec/task-files.ts';
+import type { FileAccess, FileReplies, FileRequestBody } from '#protocol/tasks/spec/task-files.ts';
 import {
   type AgentLocation,
   type FileRequester,
@@ -22,16 +22,17 @@ const PROBE_MS = 2_000;
 /** The retry timeout until the agent has answered once. */
 const FIRST_TIMEOUT_MS = 3_000;
 
-/**
- * Rejects like `mz.task.files`. The returned function rejects with NO_FILE, or with NO_AGENT if the
- * agent stays unreachable.
- */
+/** Rejects like `mz.task.files`. */
 export async function openTaskDirectory(
   connection: Connection,
   taskId: string,
   rank = 0,
 ): Promise<FileRequester> {
-  const access = await connection.call('task.files', { taskId, rank });
+  return createFileRequester(connection, await connection.call('task.files', { taskId, rank }));
+}
+
+/** The returned function rejects with NO_FILE, or with NO_AGENT if the agent stays unreachable. */
+export function createFileRequester(connection: Connection, access: FileAccess): FileRequester {
   const { agentId, grant } = access;
   const overNats = (query: FileRequestBody) =>
     connection.call(`task.at.files-${agentId}`, { ...query, grant }, { retryTimeoutMs: 0 });

@@ -258,6 +258,8 @@ export interface SessionUser {
   readonly credentialVersion?: string | undefined;
   /** If false, the user has access only as the task's owner. */
   readonly asOperator: boolean;
+  /** Only in a grant for output: the user has access while it may manage this role. */
+  readonly managedRole?: string | undefined;
   /** Only in a file grant. */
   readonly allowance?: Allowance | undefined;
 }

@@ -18,7 +18,10 @@ export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
  * finalized: each feature with the cluster version from which it may be used. A row is deleted when
  * no peer of that release is supported any more.
  */
-const features = {} as const satisfies Record<string, typeof LATEST_CLUSTER_VERSION>;
+const features = { outputGrants: '1.6' } as const satisfies Record<
+  string,
+  typeof LATEST_CLUSTER_VERSION
+>;
 export type Feature = keyof typeof features;
 
 export function isFeatureEnabled(feature: Feature, clusterVersion: string): boolean {

@@ -412,13 +412,14 @@ export const taskEndpoints = {
     }),
     /**
      * `size` is the total length. `offset` exceeds the requested one if the bytes in between were
-     * dropped.
+     * dropped. If much remains, `access` lets the caller read it from the agent.
      */
     reply: replyType<{
       data?: string | Uint8Array;
       dataBase64?: string;
       offset: number;
       size: number;
+      access?: FileAccess;
     }>(),
     permission: 'object',
     audit: 'none',

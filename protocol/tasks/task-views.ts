@@ -36,7 +36,7 @@ export interface TaskResult extends Report {
   readonly omitted?: readonly ('report' | 'labels')[] | undefined;
 }
 /** What an attempt and each rank of a gang have in common. */
-interface ExecutionView extends HealthView {
+export interface ExecutionView extends HealthView {
   readonly attemptId: string;
   readonly agentId: string;
   readonly hostname: string;

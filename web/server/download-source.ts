@@ -5,7 +5,11 @@ import { z } from 'zod';
 import type { Caller } from '../../actors/client/request-client.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { limits } from '../../protocol/core/limits.ts';
-import type { FileChunk, FileRequestBody } from '../../protocol/tasks/spec/task-files.ts';
+import type {
+  FileAccess,
+  FileChunk,
+  FileRequestBody,
+} from '../../protocol/tasks/spec/task-files.ts';
 import type { ReadChunk } from '../../runtime/agent/task-files/chunks.ts';
 import { RETRY_TIMEOUT_MS, withRetries } from '../../runtime/agent/task-files/client.ts';
 import type { DownloadRequest } from '../model/relay-protocol.ts';
@@ -39,8 +43,11 @@ export async function openSource(
   return { ...source, read };
 }
 
-async function openFile(call: Call, request: DownloadRequest & { path: string }): Promise<Source> {
-  const read = await openAtAgent(call, request, { do: 'read', path: request.path });
+async function openFile(
+  call: Call,
+  { taskId, rank, path }: DownloadRequest & { path: string },
+): Promise<Source> {
+  const read = readAtAgent(call, await call('task.files', { taskId, rank }), { do: 'read', path });
   return { read, from: 0, to: (await read(0, 1)).size };
 }
 
@@ -48,12 +55,11 @@ async function openFile(call: Call, request: DownloadRequest & { path: string })
  * Reads over NATS, and never from the agent's HTTP port: a joined host must not choose an address
  * to which a master connects.
  */
-async function openAtAgent(
+function readAtAgent(
   call: Call,
-  { taskId, rank }: DownloadRequest,
+  { agentId, grant }: FileAccess,
   query: Extract<FileRequestBody, { do: 'read' | 'readStream' }>,
-): Promise<ReadChunk> {
-  const { agentId, grant } = await call('task.files', { taskId, rank });
+): ReadChunk {
   return (offset, length) =>
     call(`task.at.files-${agentId}`, { ...query, grant, offset, length }) as Promise<FileChunk>;
 }
@@ -62,7 +68,13 @@ async function openOutput(call: Call, request: OutputRequest): Promise<Source> {
   const { taskId, rank, attempt, stream } = request;
   const readAtMaster = (offset: number, length: number) =>
     call('task.output', { taskId, rank, attempt, stream, offset, length });
-  const { offset: from, size: to } = await readAtMaster(0, 1);
+  const { offset: from, size: to, access } = await readAtMaster(0, 1);
+  if (access !== undefined) {
+    const read = readAtAgent(call, access, { do: 'readStream', stream });
+    // An error can be shown only before the download has begun.
+    await read(to - 1, 1);
+    return { read, from, to };
+  }
   const readRelayed: ReadChunk = async (offset, length) => {
     const reply = await readAtMaster(offset, Math.min(length, limits.outputChunkBytes));
     if (reply.offset !== offset)
@@ -70,28 +82,5 @@ async function openOutput(call: Call, request: OutputRequest): Promise<Source> {
     const data = Buffer.from(reply.data ?? '');
     return { data, crc32: crc32(data), size: reply.size, modifiedAtMs: 0 };
   };
-  return { read: (await openDirectly(call, request, from)) ?? readRelayed, from, to };
-}
-
-/**
- * Returns undefined if only the leading master can read the output: a grant covers just the last
- * attempt, and an agent of the previous release does not know the request.
- */
-async function openDirectly(
-  call: Call,
-  request: OutputRequest,
-  from: number,
-): Promise<ReadChunk | undefined> {
-  const { attempts, attempt } = await call('task.get', { taskId: request.taskId });
-  if (attempts !== request.attempt) return undefined;
-  const { attemptId } = attempt!.ranks?.[request.rank] ?? attempt!;
-  try {
-    const { stream } = request;
-    const read = await openAtAgent(call, request, { do: 'readStream', attemptId, stream });
-    await read(from, 1);
-    return read;
-  } catch (error) {
-    if (error instanceof MesozooError) return undefined;
-    throw error;
-  }
+  return { read: readRelayed, from, to };
 }

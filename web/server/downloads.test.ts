@@ -14,17 +14,24 @@ const output = { taskId: 't', rank: 0, name: 'a', attempt: 2, stream: 'stdout' }
 function createLab(size: number) {
   const content = Buffer.alloc(size, 'seven b');
   const expiries: (() => void)[] = [];
-  const lab = { content, expiries, readBytes: 0, droppedBytes: 0, calls: new Set<string>() };
+  const lab = {
+    content,
+    expiries,
+    readBytes: 0,
+    droppedBytes: 0,
+    hasGrant: false,
+    calls: new Set<string>(),
+  };
   const refusals = new Map<string, MesozooError>();
   const call = async (name: string, range: { offset: number; length: number }) => {
     lab.calls.add(name);
     if (refusals.has(name)) throw refusals.get(name);
     if (name === 'task.files') return { agentId: 'a1', grant: 'g' };
-    if (name === 'task.get') return { attempts: 2, attempt: { attemptId: 't.2' } };
     const offset = Math.max(range.offset, lab.droppedBytes);
     const data = lab.content.subarray(offset, offset + range.length);
     lab.readBytes += data.length;
-    return { data, offset, size, crc32: crc32(data) };
+    const access = lab.hasGrant ? { agentId: 'a1', grant: 'g' } : undefined;
+    return { data, offset, size, crc32: crc32(data), access };
   };
   const downloads = new Downloads({
     log: silentLog,
@@ -73,19 +80,20 @@ test('reads only as fast as the browser takes the bytes, and sends each once', a
   });
 });
 
-test.each([
-  ['the last attempt', 2, false, true],
-  ['an earlier attempt', 1, false, false],
-  ['an agent of the previous release', 2, true, false],
-])('sends the retained output of %s', async (_, attempt, refuses, isDirect) => {
-  const lab = Object.assign(createLab(MIB), { droppedBytes: 1001 });
-  if (refuses) lab.refusals.set('task.at.files-a1', new MesozooError('BAD_REQUEST'));
-  const ticket = await lab.prepare({ ...output, attempt });
+test.each([true, false])('sends the retained output, with a grant: %s', async (hasGrant) => {
+  const lab = Object.assign(createLab(MIB), { droppedBytes: 1001, hasGrant });
+  const ticket = await lab.prepare(output);
   lab.calls.clear();
   const { outcome, body } = await lab.get(ticket).drain();
   expect([ticket.from, outcome]).toEqual([1001, 'complete']);
   expect(body.equals(lab.content.subarray(1001))).toBe(true);
-  expect([...lab.calls]).toEqual([isDirect ? 'task.at.files-a1' : 'task.output']);
+  expect([...lab.calls]).toEqual([hasGrant ? 'task.at.files-a1' : 'task.output']);
+});
+
+test("an agent's refusal of the grant is an error", async () => {
+  const lab = Object.assign(createLab(MIB), { hasGrant: true });
+  lab.refusals.set('task.at.files-a1', new MesozooError('BAD_REQUEST', 'the cause'));
+  await expect(lab.prepare(output)).rejects.toThrow('the cause');
 });
 
 test.each<[string, object, (lab: ReturnType<typeof createLab>) => unknown]>([

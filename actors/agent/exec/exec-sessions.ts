@@ -109,9 +109,11 @@ export class ExecSessions {
 
 /** Returns why the user has lost access, or undefined if the leader's reply still allows it. */
 export function findRevocationReason(user: SessionUser, now: AgentLoginReply): string | undefined {
-  const { name, asOperator, credentialVersion = now.credentialVersion } = user;
+  const { name, asOperator, managedRole, credentialVersion = now.credentialVersion } = user;
   if (now.owner === undefined) return `${name} was removed`;
   if (credentialVersion !== now.credentialVersion) return `the password of ${name} has changed`;
+  if (managedRole !== undefined && !hasGrant(now.grants ?? [], 'manage', managedRole))
+    return `${name} may no longer manage the role "${managedRole}"`;
   if (!asOperator || now.owner === LOCAL_USER || hasGrant(now.grants ?? [], 'operate'))
     return undefined;
   return `${name} is no longer an operator`;

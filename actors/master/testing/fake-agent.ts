@@ -95,6 +95,7 @@ export class FakeAgent {
   /** If set, the agent neither receives nor sends messages. */
   silent = false;
   /** The file `report` of every attempt. */
+  output = 'hi\n';
   report = 'hi\n';
   /** Called for each launched attempt. */
   onLaunch: (message: MasterMessages['launch']) => void = () => undefined;
@@ -274,13 +275,13 @@ export class FakeAgent {
         return;
       case 'readOutput': {
         const content = new TextEncoder().encode(
-          message.stream === 'report' ? this.report : 'hi\n',
+          message.stream === 'report' ? this.report : this.output,
         );
         this.send({
           type: 'outputRead',
           requestId: message.requestId,
           found: this.started.includes(findAttempt(message.attemptId, this.started)),
-          data: content.subarray(message.offset),
+          data: content.subarray(message.offset, message.offset + message.length),
           offset: message.offset,
           size: content.length,
         });

@@ -90,6 +90,8 @@ export type Granted =
       readonly user?: string | undefined;
       readonly isUid?: true | undefined;
     })
+  /** Only an attempt's stdout and stderr. */
+  | { readonly to: 'output'; readonly attemptId: string; readonly grantee?: SessionUser }
   | { readonly to: 'artifacts'; readonly submission: string }
   /** For the target of a move. */
   | { readonly to: 'volumes'; readonly ids: readonly string[] };

@@ -74,10 +74,11 @@ test('a batch fits a request and a reply, and a large file is alone', () => {
   expect(batches.length).toBeLessThan(100);
 });
 
-test('the files that a batch lacks, or all from an earlier release, are left to single reads', async () => {
+test('the files that a batch lacks are left to single reads, and a refusal is an error', async () => {
   const batch = ['a', 'b', 'c'].map((path) => ({ path, bytes: 2 }));
   const files = [{ bytes: 1, modifiedAtMs: 5 }, null, { bytes: 2, modifiedAtMs: 6 }];
   const read = await readBatch(batch, async () => ({ data: Buffer.from('xyz'), crc32: 0, files }));
   expect(read.map((file) => file?.data.toString())).toEqual(['x', undefined, 'yz']);
-  expect(await readBatch(batch, () => Promise.reject(new MesozooError('BAD_REQUEST')))).toEqual([]);
+  const refusal = new MesozooError('BAD_REQUEST');
+  await expect(readBatch(batch, () => Promise.reject(refusal))).rejects.toBe(refusal);
 });

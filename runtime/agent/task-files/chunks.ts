@@ -123,14 +123,11 @@ export async function readBatch(
   send: () => Promise<FileBatch>,
 ): Promise<(WholeFile | undefined)[]> {
   if (batch[0]!.bytes > BATCH_BYTES) return [];
-  const reply = await send().catch((error: MesozooError) => {
-    // An agent of the previous release does not know the request.
-    if (error.code !== 'BAD_REQUEST') throw error;
-  });
+  const reply = await send();
   let end = 0;
-  return (reply?.files ?? []).map((file) => {
+  return reply.files.map((file) => {
     if (file === null) return undefined;
     end += file.bytes;
-    return { data: reply!.data.subarray(end - file.bytes, end), modifiedAtMs: file.modifiedAtMs };
+    return { data: reply.data.subarray(end - file.bytes, end), modifiedAtMs: file.modifiedAtMs };
   });
 }

@@ -54,6 +54,8 @@ export interface ServerDeps {
   readonly getRoots: (location: AttemptLocation) => readonly string[];
   /** Substitutes the account name into a file pattern. */
   readonly expandPattern: (location: AttemptLocation, pattern: string) => string;
+  /** Lets the agent keep output that is being read. */
+  readonly onOutputRead: (attemptId: string) => void;
 }
 
 const requestLimit = new SharedLimit({
@@ -121,7 +123,7 @@ export class FileServer {
     if (request.do === 'locate') return this.deps.locate();
     // A grant names no grantee if it is for the user `local`, or for an agent that fetches
     // artifacts or volumes.
-    const grantee = grant.to === 'attempt' ? grant.grantee : undefined;
+    const grantee = 'grantee' in grant ? grant.grantee : undefined;
     const { name = LOCAL_USER, allowance = 'all' } = grantee ?? {};
     requestLimit.require(this.inFlight, { name, allowance });
     const overNatsBytes = format === 'json' ? limits.fileChunkOverNatsBytes : limits.rawChunkBytes;
@@ -142,7 +144,14 @@ export class FileServer {
 
   private async execute(request: Request, grant: Grant, channel: Channel): Promise<object> {
     const { store, readers, exporter, getRoots, expandPattern, runAsRoot } = this.deps;
-    if (grant.to === 'attempt') {
+    if (request.do === 'readStream' && 'attemptId' in grant) {
+      // The task may have started again between the caller's view of it and this grant.
+      const { attemptId = grant.attemptId, stream, offset, length } = request;
+      if (attemptId === grant.attemptId) {
+        this.deps.onOutputRead(attemptId);
+        return readStream(join(getRoots({ attemptId }).at(-1)!, stream), offset, length);
+      }
+    } else if (grant.to === 'attempt') {
       const account = decodeAccount(grant.user, grant.isUid);
       const read = readers.forAccount(account);
       const roots = getRoots(grant);
@@ -170,9 +179,6 @@ export class FileServer {
         );
       if (request.do === 'readFiles')
         return read('readFiles', roots, request.paths, request.length, mounts);
-      // The task may have started again between the caller's view of it and this grant.
-      if (request.do === 'readStream' && (request.attemptId ?? grant.attemptId) === grant.attemptId)
-        return readStream(join(roots.at(-1)!, request.stream), request.offset, request.length);
       const file = request.do === 'readOutput' && grant.output?.[request.stream];
       if (request.do === 'readOutput' && file)
         return read(
@@ -186,7 +192,7 @@ export class FileServer {
         return request.do === 'readVolume'
           ? exporter.read(request.id, request.transferId, request.offset)
           : exporter.inspect(request.id, request.transferId);
-    } else if (channel === 'direct') {
+    } else if (grant.to === 'artifacts' && channel === 'direct') {
       if (request.do === 'listArtifacts')
         return store.list(grant.submission, request.first, request.last);
       if (request.do === 'readArtifact') return store.read(grant.submission, request);

@@ -38,6 +38,7 @@ let root: string;
 let work: string;
 let store: ArtifactStore;
 let server: FileServer;
+let readAttempts: string[];
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'mesozoo-files-'));
@@ -45,6 +46,7 @@ beforeEach(() => {
   mkdirSync(work);
   for (const path of [root, work]) chmodSync(path, 0o755);
   store = new ArtifactStore(join(root, 'artifacts'));
+  readAttempts = [];
   server = new FileServer({
     agentId: 'a',
     seal,
@@ -56,6 +58,7 @@ beforeEach(() => {
     exporter: new VolumeExporter({ root, log: createLogger({ level: 'silent', fields: {} }) }),
     getRoots: () => [work],
     expandPattern: (_, name) => name,
+    onOutputRead: (attemptId) => readAttempts.push(attemptId),
   });
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
@@ -130,6 +133,34 @@ it.each([
   ['for HTTP alone', { do: 'listArtifacts', first: 0, last: 1, grant: made }],
 ])('refuses a grant that is %s', async (_, request) => {
   await expect(server.handle(request, 'nats')).rejects.toMatchObject({ code: 'AUTH_FAILED' });
+});
+
+it("a grant for output reads only that attempt's streams, and counts as their use", async () => {
+  write('stdout', 'hi');
+  const grant = grantOf({ to: 'output', attemptId: 't.1' });
+  const ask = (request: FileRequestBody) => server.handle({ ...request, grant }, 'direct');
+  for (const request of [
+    { do: 'list', path: '.' },
+    { do: 'read', path: 'stdout' },
+    { do: 'readFiles', paths: ['stdout'] },
+    { do: 'readOutput', stream: 'stdout' },
+    { do: 'readStream', stream: 'stdout', attemptId: 't.2' },
+    { do: 'listArtifacts', first: 0, last: 1 },
+  ] satisfies FileRequestBody[])
+    await expect(ask(request)).rejects.toMatchObject({ code: 'AUTH_FAILED' });
+  expect(await ask({ do: 'readStream', stream: 'stdout' })).toMatchObject({ size: 2 });
+  expect(readAttempts).toEqual(['t.1']);
+});
+
+it.each([
+  [{ right: 'manage', role: 'lab' }, true],
+  [{ right: 'operate' }, true],
+  [{ right: 'manage', role: 'other' }, false],
+] as const)("a role's manager who now has %j may read its output: %s", async (has, mayRead) => {
+  const login = { owner: 'mia', grants: [{ to: 'mia', ...has }] };
+  const checker = new RevocationChecker(async () => login, console);
+  const grantee = { name: 'mia', asOperator: false, managedRole: 'lab' };
+  expect((await checker.findRevocationReason(grantee)) === undefined).toBe(mayRead);
 });
 
 it('resumes an interrupted transfer, and restarts one whose partial file is torn', async () => {

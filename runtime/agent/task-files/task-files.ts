@@ -126,7 +126,12 @@ export class LocalTaskFiles implements TaskFiles {
     });
   }
 
-  open(agentId: string, attemptIds: readonly string[], mayAnswer = () => true): void {
+  open(
+    agentId: string,
+    attemptIds: readonly string[],
+    mayAnswer: () => boolean,
+    onOutputRead: ServerDeps['onOutputRead'],
+  ): void {
     const { store, readers, getRoots, expandPattern } = this;
     const { seal, subjects } = this.options;
     const { transport } = this.ports;
@@ -154,6 +159,7 @@ export class LocalTaskFiles implements TaskFiles {
       runAsRoot,
       getRoots,
       expandPattern,
+      onOutputRead,
     });
     const subscription = transport.subscribe(subjects.filesAt(agentId), ({ payload, reply }) => {
       if (reply === undefined || !isReplySubject(reply, transport.replyPrefixes)) return;

@@ -3,7 +3,7 @@
  * each request to the task's agent.
  */
 
-import type { AttemptRelay, RelayTarget } from '#actors/client/system/attempt-relay.ts';
+import type { AttemptRelay } from '#actors/client/system/attempt-relay.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Respond } from '#actors/shared/scheduler/handlers.ts';
 import { toDataField } from '#protocol/core/codec.ts';
@@ -13,12 +13,16 @@ import { limits } from '#protocol/core/limits.ts';
 import { outputTopic } from '#protocol/nats/subjects.ts';
 import type { ExecFields } from '#protocol/tasks/exec-api.ts';
 import type { OutputName } from '#protocol/tasks/spec/process-settings.ts';
+import type { FileAccess } from '#protocol/tasks/spec/task-files.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
-import type { AttemptView } from '#protocol/tasks/task-views.ts';
+import type { AttemptView, ExecutionView } from '#protocol/tasks/task-views.ts';
 import { getAttempt } from '../model/earlier-attempts.ts';
 import type { Task } from '../model/task.ts';
 
 type Refuse = (error: MesozooError) => void;
+
+/** Less output arrives sooner through the master than a transfer from the agent begins. */
+const GRANT_FROM_BYTES = 512 * 1024;
 
 const ignore = () => undefined;
 
@@ -48,7 +52,10 @@ export class TaskIo {
     this.relay = relay;
   }
 
-  /** Fails with NO_OUTPUT if the task has no output or its agent is gone. */
+  /**
+   * Fails with NO_OUTPUT if the task has no output or its agent is gone. If much output remains, the
+   * reply has the result of `grant`, so that the rest need not pass through the master.
+   */
   read(
     task: Task,
     range: {
@@ -58,6 +65,7 @@ export class TaskIo {
       rank: number;
       attempt?: number;
     },
+    grant: (attempt: ExecutionView) => FileAccess | undefined,
     respond: Respond,
     refuse: Refuse,
   ): void {
@@ -65,10 +73,15 @@ export class TaskIo {
     validateRank(task, rank);
     const attempt = range.attempt === undefined ? task.attempt : getAttempt(task, range.attempt);
     if (attempt === undefined) throw createNoOutputError(task);
+    const target = locateRank(attempt, rank);
     this.relay.readOutput(
-      locateRank(attempt, rank),
+      target,
       range,
-      ({ data, ...position }) => respond({ ...toDataField(data, respond.format), ...position }),
+      ({ data, offset, size }) => {
+        const isLong = range.stream !== 'report' && size - offset - data.length >= GRANT_FROM_BYTES;
+        const access = isLong && grant(target);
+        respond({ ...toDataField(data, respond.format), offset, size, ...(access && { access }) });
+      },
       refuse,
     );
   }
@@ -176,7 +189,7 @@ function validateRank({ id, request }: Task, rank: number): void {
     );
 }
 
-function locateRank(attempt: AttemptView, rank: number): RelayTarget {
+function locateRank(attempt: AttemptView, rank: number): ExecutionView {
   return attempt.ranks?.[rank] ?? attempt;
 }
 

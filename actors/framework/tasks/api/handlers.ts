@@ -16,6 +16,7 @@ import { limits } from '#protocol/core/limits.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { ExecutionView } from '#protocol/tasks/task-views.ts';
 import { scopeToCaller } from '../actions/bulk.ts';
 import { holdTask, releaseTask } from '../actions/hold.ts';
 import { killTask, requeueTask } from '../actions/kill.ts';
@@ -30,7 +31,7 @@ import {
 } from '../actions/retry.ts';
 import { signalTask } from '../actions/signal.ts';
 import { suspendTask } from '../actions/suspend.ts';
-import { grantTaskFiles, listInputs, requireTaskOnHost } from '../files/files.ts';
+import { grantOutput, grantTaskFiles, listInputs, requireTaskOnHost } from '../files/files.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
 import { deriveTaskId } from '../model/identity.ts';
 import { applyChanges } from '../model/request.ts';
@@ -367,8 +368,14 @@ export function createTaskHandlers(
       },
     },
     'task.output': {
-      handle: (request, { caller, respond, refuse }) =>
-        output.read(findControllable(caller, request.taskId), request, respond as never, refuse),
+      handle: (request, { caller, respond, refuse }) => {
+        const task = findControllable(caller, request.taskId);
+        const grant = (attempt: ExecutionView) =>
+          deps.isEnabled('outputGrants')
+            ? grantOutput(grantDeps, task, attempt, caller.name)
+            : undefined;
+        output.read(task, request, grant, respond as never, refuse);
+      },
     },
     'task.follow': {
       handle: ({ taskId, rank }, { caller, respond, refuse }) =>

@@ -23,6 +23,7 @@ import {
   normalizeDependencies,
   SAME_ELEMENT,
 } from '#protocol/tasks/task-request.ts';
+import type { ExecutionView } from '#protocol/tasks/task-views.ts';
 import type { ArrayArtifacts } from '../model/array-progress.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
@@ -60,12 +61,7 @@ export function grantTaskFiles(
     throw new MesozooError('BAD_REQUEST', `rank: task ${id} has no rank ${rank}`);
   const account = parseRequestedAccount(request.user, task.owner, deps.getAccount(task.owner));
   const { account: user, isUid } = encodeAccount(account);
-  const grantee = {
-    name,
-    asOperator: name !== task.owner,
-    allowance: toHolder(deps.getCaller(name)).allowance,
-    credentialVersion: deps.getCredentialVersion(name),
-  };
+  const grantee = { ...describeGrantee(deps, name), asOperator: name !== task.owner };
   return signGrant(deps, [rankAttempt.agentId, rankAttempt.machineName ?? rankAttempt.hostname], {
     to: 'attempt',
     attemptId: rankAttempt.attemptId,
@@ -80,6 +76,30 @@ export function grantTaskFiles(
     output: resolveOutputFiles({ number, request, attempt, rank }),
     ...(name !== LOCAL_USER && { grantee }),
   });
+}
+
+/** Grants the user `name`, who may control the task, access to the stdout and stderr of an attempt. */
+export function grantOutput(
+  deps: GrantDeps,
+  task: Task,
+  { attemptId, agentId, hostname, machineName = hostname }: ExecutionView,
+  name: string,
+): FileAccess {
+  const managedRole = name === task.owner ? undefined : task.request.queue;
+  const grantee = { ...describeGrantee(deps, name), asOperator: false, managedRole };
+  return signGrant(deps, [agentId, machineName], {
+    to: 'output',
+    attemptId,
+    ...(name !== LOCAL_USER && { grantee }),
+  });
+}
+
+function describeGrantee(deps: GrantDeps, name: string) {
+  return {
+    name,
+    allowance: toHolder(deps.getCaller(name)).allowance,
+    credentialVersion: deps.getCredentialVersion(name),
+  };
 }
 
 /** Returns the artifacts that the agent must store. In a gang, rank 0 produces them. */

@@ -4,7 +4,7 @@ import { getConnectedHost } from '../../api/connection.ts';
 import { requestDownload } from '../../api/downloads.ts';
 import { type Chunk, type Read, readRange } from './ranges.ts';
 
-/** Less is not worth a grant, which the master records in the audit log. */
+/** Less is not worth a download, of which a user has only a few at a time. */
 const STREAM_FROM_BYTES = 512 * 1024;
 
 /**
