@@ -5,7 +5,6 @@ import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import type { OutputChunk } from '../client-types.ts';
 import {
   followTask,
   type TaskStreamHandlers,
@@ -65,7 +64,12 @@ export async function readOutput(
   connection: Connection,
   taskId: string,
   options: TaskStreamOptions,
-  emit: (chunk: OutputChunk) => void,
+  emit: (chunk: {
+    stream: 'stdout' | 'stderr';
+    data: Uint8Array;
+    droppedBytes?: number;
+    newAttempt?: number;
+  }) => void,
   waitForReader?: TaskStreamHandlers['waitForReader'],
 ): Promise<void> {
   let missed: MesozooError | undefined;

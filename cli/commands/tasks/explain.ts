@@ -14,9 +14,9 @@ import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 import { wrapWords } from '../../format/text-width.ts';
-import { formatLastErrors, readLastErrors } from '../../tasks/last-errors.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { formatUsage, getUsage } from '../../tasks/usage.ts';
+import { formatLastErrors, readLastErrors } from './last-errors.ts';
 
 /** The same as for the table of `ps`. */
 const MAX_WIDTH = 100;

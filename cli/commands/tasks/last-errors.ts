@@ -4,9 +4,9 @@ import { stripVTControlCharacters } from 'node:util';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { abbreviateIds } from '../core/abbreviate.ts';
-import { sanitize } from '../format/sanitize.ts';
-import { followTask, streamMarks, type TaskStreamHandlers } from './stream.ts';
+import { abbreviateIds } from '../../core/abbreviate.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { followTask, streamMarks, type TaskStreamHandlers } from '../../tasks/stream.ts';
 
 /** Enough for a stack trace of Node, which has its message at the top. */
 const LINES_MAX = 20;
@@ -43,7 +43,7 @@ export async function readLastErrors(
   const options = { streams: ['stderr'], untilEnd: false, rank, tail: LINES_MAX } as const;
   await followTask(connection, task.taskId, { ...options, known: task }, handlers);
   if (task.request.output !== undefined && missed === undefined) {
-    const { followOutputFiles } = await import('./files/output-files.ts');
+    const { followOutputFiles } = await import('../../tasks/files/output-files.ts');
     await followOutputFiles(connection, task, options, handlers);
   }
   const text = Buffer.concat(parts).toString().trimEnd();
