@@ -65,9 +65,15 @@ export class TestEngine extends Engine {
     );
     engine.spawn('containerd', '--config', config, '--root', '/run/containerd-root');
     await run('sh', ['-ec', ROOT_FILES], { cwd: engine.directory });
+    // Stands in for the NVIDIA Container Toolkit, without which the engine refuses GPUs.
+    writeFileSync(engine.gpuHook, '#!/bin/sh\n', { mode: 0o755 });
     await engine.start();
     await engine.docker('import', join(engine.directory, 'layer.tar'), IMAGE);
     return engine;
+  }
+
+  get gpuHook(): string {
+    return join(this.directory, 'nvidia-container-runtime-hook');
   }
 
   /** A process in the engine's namespaces, for `nsenter`. */
@@ -88,7 +94,13 @@ export class TestEngine extends Engine {
     };
     const file = join(directory, 'daemon.json');
     writeFileSync(file, JSON.stringify({ ...config, ...this.settings, ...settings }));
-    const daemon = this.spawn(which('dockerd')!, '--config-file', file);
+    const daemon = this.spawn(
+      'env',
+      `PATH=${process.env.PATH}:${directory}`,
+      which('dockerd')!,
+      '--config-file',
+      file,
+    );
     this.daemon = daemon;
     while ((await this.request('HEAD /_ping').catch(() => 'away')) === 'away') {
       if (daemon.exitCode !== null) throw new Error(readFileSync(join(directory, 'log'), 'utf8'));

@@ -24,6 +24,7 @@ import {
 } from '#protocol/core/checks.ts';
 import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
 import { makeTraversable } from '#runtime/storage/traversable.ts';
+import { GPU_REMEDY } from '../launch/gpus.ts';
 import type { CreatedContainer } from '../launch/prepared.ts';
 import { objectId, parseErrorMessage } from './engine.ts';
 
@@ -89,9 +90,9 @@ export class ContainerCheckpoint {
   }
 
   readStartError(): string | undefined {
-    return this.has('refused')
-      ? `the container could not be started: ${parseErrorMessage(this.readText('refused'))}`
-      : undefined;
+    if (!this.has('refused')) return undefined;
+    const message = `the container could not be started: ${parseErrorMessage(this.readText('refused'))}`;
+    return this.read('created')?.hasGpus ? `${message}; ${GPU_REMEDY}` : message;
   }
 
   /** Throws file system errors. */

@@ -9,6 +9,7 @@ import { MIB } from '#protocol/core/units.ts';
 import { computeOomAdjustment } from '../../cgroups/oom-score.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
 import type { User } from '../../host/users.ts';
+import type { DeviceRequest } from '../launch/gpus.ts';
 import type { UserMode } from './image-user.ts';
 import type { Image } from './images.ts';
 import { parsePairs, RunParameters } from './parameters.ts';
@@ -17,11 +18,6 @@ import type { EngineProfile } from './profile.ts';
 /** The same path as in Mesos. */
 const SANDBOX = '/mnt/mesos/sandbox';
 const CPU_PERIOD_US = 100_000;
-/**
- * Part of NVIDIA's container toolkit; lets the engine inject the driver's libraries into a
- * container.
- */
-const NVIDIA_HOOK = '/usr/bin/nvidia-container-runtime-hook';
 
 export interface ResolvedLaunch {
   readonly profile: EngineProfile;
@@ -32,6 +28,8 @@ export interface ResolvedLaunch {
   /** The host path of the sandbox's working directory. */
   readonly work: string;
   readonly labels: Readonly<Record<string, string>>;
+  /** The request for the allocated GPUs. */
+  readonly gpus: DeviceRequest | undefined;
   /** Replaces the engine's default. */
   readonly cgroupParent?: string | undefined;
 }
@@ -87,7 +85,7 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: Res
         ...parameters.all('security-opt'),
       ],
       ...buildMounts(resolved, container, parameters),
-      ...buildDevices(spec, parameters),
+      ...buildDevices(spec, parameters, resolved),
       ...buildLimits(spec, parameters, profile),
     },
   };
@@ -179,11 +177,14 @@ function buildMounts(
  * A container sees only the devices assigned to it. Allocated GPUs take precedence over a `gpus`
  * parameter.
  */
-function buildDevices({ devices, env }: LaunchSpec, parameters: RunParameters) {
+function buildDevices(
+  { devices }: LaunchSpec,
+  parameters: RunParameters,
+  { gpus }: ResolvedLaunch,
+) {
   const assigned = devices?.given ?? [];
-  const allocated = existsSync(NVIDIA_HOOK) && env.NVIDIA_VISIBLE_DEVICES;
-  const gpus =
-    assigned.length === 0 ? parameters.gpus() : allocated && { DeviceIDs: allocated.split(',') };
+  const chosen = parameters.gpus();
+  const request = gpus ?? (chosen && { ...chosen, Capabilities: [['gpu']] });
   const named = parameters.all('device').map((text) => text.split(':'));
   return {
     Devices: [...assigned.filter(existsSync).map((path) => [path]), ...named].map(
@@ -193,7 +194,7 @@ function buildDevices({ devices, env }: LaunchSpec, parameters: RunParameters) {
         CgroupPermissions: more.find((part) => !isAbsolute(part)) ?? 'rw',
       }),
     ),
-    DeviceRequests: gpus ? [{ ...gpus, Capabilities: [['gpu']] }] : [],
+    DeviceRequests: request ? [request] : [],
   };
 }
 

@@ -10,6 +10,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { quoteShellWord } from '#protocol/core/shell-quote.ts';
 import { wrapWithUser } from '../../host/user-processes.ts';
 import { findProgram } from '../../linux/programs.ts';
+import { buildGpuRequest } from '../launch/gpus.ts';
 import type { LaunchContext, PreparedLaunch } from '../launch/prepared.ts';
 import type { ContainerDeps } from './container.ts';
 import { createBody } from './create-body.ts';
@@ -18,7 +19,7 @@ import { chooseUserMode, shareSandbox } from './image-user.ts';
 import { ensureImage } from './images.ts';
 import { toInstanceKey, toKeptBody } from './kept-containers.ts';
 import type { PrivateNetworks } from './private-networks.ts';
-import type { EngineProfiler } from './profile.ts';
+import { type EngineProfiler, listCdiDevices } from './profile.ts';
 import type { PulledImages } from './pulled-images.ts';
 import { explainWritableSubmounts } from './read-only-mounts.ts';
 import { prepareVolumes } from './volume-preparation.ts';
@@ -39,6 +40,7 @@ export async function prepareContainer(
   const { user, mounts, work, signal } = context;
   const profile = await profiler.identify();
   if (profile.refusal !== undefined) throw new MesozooError('LAUNCH_FAILED', profile.refusal);
+  const gpus = await buildGpuRequest(() => listCdiDevices(engine), profile, spec);
   // `user` is undefined if the task runs as the agent's own account.
   const account = user ?? {
     uid: process.getuid!(),
@@ -75,6 +77,7 @@ export async function prepareContainer(
     labels,
     cgroupParent: context.cgroupParent,
     mounts,
+    gpus,
   });
   const networkKeys = container.attachment?.networks.map((one) => one.key);
   const body = key ? toKeptBody(taskBody, key, [image.Id, networkKeys]) : taskBody;
@@ -102,6 +105,7 @@ export async function prepareContainer(
   return {
     created: {
       identity: { kind: 'image', sandbox: spec.sandbox, id, network, published, warning },
+      hasGpus: gpus && true,
       hasInit: body.HostConfig.Init,
       stopSignal: image.Config?.StopSignal || undefined,
       memBytes: body.HostConfig.Memory,
@@ -118,7 +122,7 @@ export async function prepareContainer(
       limits: undefined,
       directory: undefined,
       argv: [...relay, id, ...rest],
-      env: { PATH: '/usr/bin:/bin' },
+      env: { PATH: '/usr/bin:/bin', IS_OUTPUT_LOG: spec.isOutputLog ? 'yes' : '' },
       runsAsAgent: true,
     },
   };
@@ -141,7 +145,7 @@ function buildPreludeArgs(
     ...(umask === undefined ? [] : [`umask ${quoteShellWord(umask)}`]),
     ...(directory === undefined ? [] : [`cd -- ${quoteShellWord(directory)} || exit 1`]),
     ...prelude,
-    'echo >&5; cat <&4 >&2 & exec 4<&-; cat; exec <&-; wait',
+    'echo >&5; cat <&4 >&2 & exec 4<&-; cat; status=$?; exec <&-; wait $! && exit $status',
   ];
   // The relay passes the descriptors 4 and 5 as well.
   return wrapWithUser(['/bin/sh', '-c', script.join('\n'), 'mesozoo'], user, 5);

@@ -38,6 +38,7 @@ const engineInfo = record({
   CpuCfsQuota: optional(flag),
   PidsLimit: optional(flag),
 });
+const engineDevices = record({ DiscoveredDevices: nullish(list(record({ ID: anyText }))) });
 const podmanInfo = record({ host: record({ cgroupControllers: nullish(list(anyText)) }) });
 
 export interface EngineProfile {
@@ -127,6 +128,12 @@ async function readProfile(engine: Engine, socketUid: number): Promise<EnginePro
     unenforced: LIMIT_NAMES.filter((limit) => !hasCgroups || enforces[limit] === false),
     unsupported: cause && `the engine ${kind} ${cause}`,
   };
+}
+
+/** No part of the profile, because the list changes while the engine runs, as with MIG. */
+export async function listCdiDevices(engine: Engine): Promise<string[]> {
+  const { DiscoveredDevices } = await engine.request('GET /info', { reply: engineDevices });
+  return DiscoveredDevices?.map(({ ID }) => ID) ?? [];
 }
 
 /** Podman's Docker API reports the limits of the kernel, also where Podman cannot use them. */

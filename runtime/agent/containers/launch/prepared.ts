@@ -28,6 +28,8 @@ export interface CreatedContainer {
   readonly memBytes?: number | undefined;
   /** The image's STOPSIGNAL, as it was written. */
   readonly stopSignal?: string | undefined;
+  /** The engine was asked for GPUs. */
+  readonly hasGpus?: true | undefined;
   /** Set if the container outlasts the task. `startedAt` is the engine's time of its last start. */
   readonly kept?: { readonly key: string; readonly startedAt: string | undefined } | undefined;
 }
