@@ -363,6 +363,7 @@ export class Host<P extends HostedPorts> {
         processes.readOutput(sandbox, stream, offset, length),
       openInput: (sandbox, handlers) => processes.openInput(sandbox, this.wrapPipe(handlers)),
       isPeerOf: (identity, connection) => processes.isPeerOf?.(identity, connection) === true,
+      trackStop: (identity) => processes.trackStop?.(identity),
       setCpuWeight: (identity, cpus) => processes.setCpuWeight?.(identity, cpus),
       protectFromOom: (sandbox, mib) => processes.protectFromOom?.(sandbox, mib),
       resize: (identity, size) => processes.resize(identity, size),

@@ -89,6 +89,13 @@ export interface LaunchSpec extends ProcessSettings {
    * `prerequisites` are synced before its end is reported.
    */
   readonly syncAfterMs?: number | undefined;
+  /**
+   * The command begins with a prelude that hands its output files over on descriptor 3. Not with a
+   * terminal or an image.
+   */
+  readonly redirectsOutput?: boolean | undefined;
+  /** Output that cannot be written is dropped. By default, it fails the command. */
+  readonly isOutputLog?: boolean | undefined;
   /** Files written to the sandbox before the start. Paths are relative to the sandbox. */
   readonly files?: readonly {
     readonly path: string;
@@ -183,6 +190,8 @@ interface TotalUsage extends Circumstances {
   /** The peak resident memory of the largest process. */
   readonly memBytesMax?: number;
   readonly limitation?: Limitation | undefined;
+  /** Since `trackStop`, no signal has reached a process that handles it or dies of it. */
+  readonly isUnaffected?: true;
 }
 
 export interface ProcessUsage {
@@ -265,6 +274,8 @@ export interface Processes {
    * even if the call is repeated, by this agent process or a later one.
    */
   terminate?(identity: ProcessIdentity, signal: TaskSignal | undefined, to?: StopTarget): void;
+  /** Call once, before the first signal of a stop. See `isUnaffected`; that also survives a restart. */
+  trackStop?(identity: ProcessIdentity): void;
   /**
    * Atomically replaces each file whose content differs, and then sends the signals of those files
    * to the running command, once each. Returns the reason of a failure.

@@ -48,6 +48,7 @@ const mayAccessFiles = {
     'sandbox/disk-reserve.ts',
     'sandbox/layout.ts',
     'sandbox/runs.ts',
+    'processes/stop-effect.ts',
     'sandbox/trash.ts',
     'task-files/artifact-store.ts',
     'volume-transfer/programs.ts',

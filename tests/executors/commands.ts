@@ -15,6 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { getRecordPath, listRuns } from '#runtime/agent/sandbox/layout.ts';
 import { RESOURCES, type Running } from './agent.ts';
@@ -67,6 +68,41 @@ export function testCommands(at: ExecutorFixture): void {
     expect([at.read('a/out'), at.read('err')]).toEqual([`${NOBODY}\n`, `${at.directory}\n`]);
     for (const name of ['made', 'a/out'])
       expect(statSync(join(at.directory, name))).toMatchObject({ uid: NOBODY, mode: 0o100640 });
+  });
+
+  it.each([false, true])(
+    'keeps output that is opened again; in a named file: %s',
+    async (isNamed) => {
+      const output = isNamed ? { stdout: { path: 'out', append: false } } : undefined;
+      const command = 'echo 1; echo 2 >/dev/stdout; echo a >&2; echo b >/dev/stderr; echo 3';
+      const end = await at.run(command, { user: 'nobody', cwd: at.directory, output });
+      expect(end).toMatchObject({ exitCode: 0, stderr: 'a\nb\n' });
+      expect(isNamed ? at.read('out') : end.stdout).toBe('1\n2\n3\n');
+    },
+  );
+
+  it.each([
+    ['trap "" TERM', 'SIGTERM', true],
+    ['true', 'SIGUSR1', true],
+    ['trap true TERM', 'SIGTERM', undefined],
+    ['trap true USR1', 'SIGUSR1', undefined],
+  ] as const)('after `%s`, %s leaves a command unaffected: %s', async (trap, signal, expected) => {
+    const wait = 'echo ready; until [ -e "$MESOS_SANDBOX/go" ]; do sleep 0.05; done';
+    const running = await at.start(`${trap}; ${wait}`);
+    const { executor, processes } = at.agent;
+    executor.trackStop!(running.handle);
+    if (signal === 'SIGTERM') executor.terminate!(running.handle, signal);
+    else executor.signal(running.handle, signal, 'handlers');
+    // A container's signals are sent asynchronously. The verdict must survive a restart.
+    await setImmediate();
+    processes.close();
+    at.agent.open();
+    const { ended } = at.agent.adopt(running);
+    at.agent.executor.terminate!(running.handle, signal === 'SIGTERM' ? signal : 'SIGWINCH');
+    at.release(running);
+    const end = await ended;
+    expect(end).toMatchObject({ exitCode: 0 });
+    expect(end.kind === 'exited' && end.isUnaffected).toBe(expected);
   });
 
   it('opens no output that the account may not write', async () => {

@@ -1,7 +1,7 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { ProcessIdentity } from '#actors/ports/processes.ts';
 import { BUSYBOX } from '../prerequisites/docker.ts';
 import { RESOURCES, type TaskOverrides, TestAgent } from './agent.ts';
@@ -181,6 +181,29 @@ describe('the container executor', () => {
     process.kill((running.handle as ProcessIdentity).pid, 'SIGKILL');
     at.release(running);
     expect(await running.ended).toMatchObject({ exitCode: 9 });
+  });
+
+  it('fails a container that succeeds without its relay, because its output is lost', async () => {
+    const running = await at.start(`${WAIT}; echo lost`);
+    process.kill((running.handle as ProcessIdentity).pid, 'SIGKILL');
+    at.release(running);
+    const limitation = { message: expect.stringContaining('Its output is incomplete') };
+    expect(await running.ended).toMatchObject({ exitCode: 1, limitation });
+  });
+
+  it('fails a container whose output cannot be written', async () => {
+    const output = { stdout: { path: '/dev/full', append: false } };
+    const limitation = { message: expect.stringContaining('Its output is incomplete') };
+    expect(await at.run('echo lost', { output })).toMatchObject({ exitCode: 1, limitation });
+  });
+
+  it('starts no container whose GPUs the engine cannot supply', async () => {
+    const gpus = { assigned: [{ id: 'GPU-0', index: 0 }], closedNodes: [], sharedNodes: [] };
+    renameSync(engine.gpuHook, `${engine.gpuHook}.away`);
+    onTestFinished(() => renameSync(`${engine.gpuHook}.away`, engine.gpuHook));
+    expect(await at.agent.launch({ ...at.task('true'), gpus })).toMatchObject({
+      failure: expect.stringContaining('NVIDIA Container Toolkit'),
+    });
   });
 
   describe('when the engine stops', () => {

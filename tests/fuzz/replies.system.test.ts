@@ -57,7 +57,11 @@ describe('Docker', () => {
   async function awaitEnd() {
     for (const name of ['end', 'interrupted']) write(`container/${name}`, '');
     const deps = { engine, inventory, log, engineOutageMs: -1, closed: signal };
-    const relay = { ended: Promise.resolve({ kind: 'vanished' } as const), kill: ignore };
+    const relay = {
+      ended: Promise.resolve({ kind: 'vanished' } as const),
+      kill: ignore,
+      noteSignal: ignore,
+    };
     const end = await new Container(deps, 'c', new ContainerCheckpoint(directory), relay).ended;
     if (end.kind === 'exited') expect(end.exitCode).toBeTypeOf('number');
   }

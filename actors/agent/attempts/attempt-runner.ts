@@ -32,9 +32,12 @@ import {
   type Attempt,
   getInstance,
   getKillGraceMs,
-  isAheadOfInterruption,
+  hasOwnResult,
   isBatch,
+  isInterrupted,
+  isLive,
   isRevocable,
+  isStoringOwnResult,
   isUnderWay,
   isWaiting,
   mayBeSuperseded,
@@ -310,7 +313,7 @@ export class AttemptRunner implements AttemptControl {
     const { lifecycle } = attempt;
     attempt.checks?.stop();
     // The command has ended by itself. As an interrupted one, it would be requeued and run twice.
-    if (end.kind !== 'vanished' && isAheadOfInterruption(attempt)) attempt.stopping = undefined;
+    if (hasOwnResult(attempt, end)) attempt.stopping = undefined;
     const written = this.deps.files?.rotation.ended(attempt.attemptId);
     const { failsOnOom } = attempt.task!.info.command!;
     // A function, because a kill that arrives while the results are stored changes the status.
@@ -347,6 +350,13 @@ export class AttemptRunner implements AttemptControl {
     graceMs: number,
     verdict?: Verdict,
   ): void {
+    // A stop would cancel the storing of its results, and the command would run again.
+    if (graceMs > 0 && isStoringOwnResult(attempt)) {
+      this.deps.clock.after(graceMs, () => {
+        if (isLive(attempt)) this.stop(attempt, cause, 0, verdict);
+      });
+      return;
+    }
     if (attempt.stopping === undefined)
       this.checkpointStopping(attempt, { cause, graceMs, ...(verdict && { verdict }) });
     // An eviction had left the attempt some time. That ends now, also for a restarted agent.
@@ -359,7 +369,7 @@ export class AttemptRunner implements AttemptControl {
     attempt.lifecycle.trySend({ type: 'KILL_REQUESTED', graceMs });
   }
 
-  /** Warns the attempt, and stops it `warningMs` later. Until then it runs, but any exit is a kill. */
+  /** Warns the attempt, and stops it `warningMs` later. Until then it runs. */
   evict(
     attempt: Attempt,
     graceMs: number,
@@ -367,7 +377,8 @@ export class AttemptRunner implements AttemptControl {
     cause: 'requested' | 'agentShutdown' = 'requested',
     verdict?: Verdict,
   ): void {
-    if (!isUnderWay(attempt) || attempt.task!.executor === 'custom')
+    if (isStoringOwnResult(attempt)) this.stop(attempt, cause, warningMs + graceMs, verdict);
+    else if (!isUnderWay(attempt) || attempt.task!.executor === 'custom')
       this.stop(attempt, cause, graceMs, verdict);
     else if (attempt.stopping === undefined) {
       const atAgeMs = this.getAgeMs(attempt) + warningMs;
@@ -415,6 +426,8 @@ export class AttemptRunner implements AttemptControl {
     const stopping = { ...reason, saved: false, isFirst: attempt.stopping === undefined };
     if (attempt.stopping?.atAgeMs !== undefined) attempt.deadline?.cancel();
     attempt.stopping = stopping;
+    if (stopping.isFirst && attempt.started !== undefined && isInterrupted(attempt))
+      this.getProcessExecutor(attempt).trackStop?.(attempt.started.handle);
     attempt.transfer?.cancel();
     attempt.checks?.stop();
     const { attemptId } = attempt;

@@ -20,7 +20,7 @@ import {
   buildVolumeLinkLines,
   withPrelude,
 } from '../launch/prelude.ts';
-import { isBatch } from '../model/attempt.ts';
+import { getInstance, isBatch } from '../model/attempt.ts';
 import type { ProcessBackedExecutor } from './contract.ts';
 
 /** A sync can take seconds. A shorter task would be slowed by it, and is cheap to run again. */
@@ -39,14 +39,21 @@ export function processExecutor(
       const { output = {}, user = ownAccount } = task.info.command!;
       const own = addVariables(buildInterpolatedSpec(task, host, seal).spec, task.attemptId);
       const spec = withAgentMounts(own, inputs, task.volumes);
-      const lines = buildRedirectionLines(output, user);
+      // In a terminal the task has no pipes, and in an image it has the engine's.
+      const redirectsOutput =
+        (output.stdout ?? output.stderr) !== undefined &&
+        typeof spec.input !== 'object' &&
+        spec.container?.kind !== 'image';
+      const lines = buildRedirectionLines(output, user, redirectsOutput);
       if (task.volumes !== undefined && spec.container === undefined)
         lines.unshift(...buildVolumeLinkLines(task.volumes));
       if (task.program !== undefined) lines.push('export MESOS_DIRECTORY="$MESOS_SANDBOX"');
       if (inputs !== undefined) lines.unshift(...buildInputLines(inputs, spec));
       const { prerequisites } = task;
       const syncAfterMs = isBatch({ task }) ? SYNC_AFTER_MS : undefined;
-      processes.launch({ ...withPrelude(spec, lines), prerequisites, syncAfterMs }, started);
+      const isOutputLog = getInstance({ task }) !== undefined;
+      const settings = { prerequisites, syncAfterMs, redirectsOutput, isOutputLog };
+      processes.launch({ ...withPrelude(spec, lines), ...settings }, started);
     },
     execInTask: (task, _, exec, handlers) => {
       const filled = buildInterpolatedSpec(task, host, seal, exec);
@@ -66,6 +73,7 @@ export function processExecutor(
       processes.terminate
         ? processes.terminate(identity, signal, to)
         : processes.signal(identity, signal ?? 'SIGTERM', to === 'command' ? to : undefined),
+    trackStop: (identity) => processes.trackStop?.(identity),
     isPeerOf: (identity, connection) => processes.isPeerOf?.(identity, connection) === true,
     setCpuWeight: (identity, cpus) => processes.setCpuWeight?.(identity, cpus),
     resize: (identity, size) => processes.resize(identity, size),

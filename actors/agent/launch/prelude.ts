@@ -47,10 +47,18 @@ function buildRestoreLines(carriers: readonly string[]): string[] {
   ];
 }
 
-/** If a file cannot be opened, the task exits with 1 and the sandbox's stderr says why. */
-export function buildRedirectionLines({ stdout, stderr }: OutputFiles, account: string): string[] {
+/**
+ * If a file cannot be opened, the task exits with 1 and the sandbox's stderr says why. With
+ * `isCopied`, the task keeps its pipes, and the wrapper's copier gets the files
+ * (runtime/agent/wrapper/output.pl).
+ */
+export function buildRedirectionLines(
+  { stdout, stderr }: OutputFiles,
+  account: string,
+  isCopied = false,
+): string[] {
   // Always O_APPEND: both streams, and other tasks, may write to the same file.
-  return [stdout, stderr].flatMap((file, at) => {
+  const lines = [stdout, stderr].flatMap((file, at) => {
     if (file === undefined) return [];
     const path = finishPattern(file.path, account);
     // Both streams go to one file, which the line for stdout has opened already.
@@ -61,10 +69,21 @@ export function buildRedirectionLines({ stdout, stderr }: OutputFiles, account: 
     const steps = [
       `{ [ -d ${directory} ] || command -p mkdir -p -- ${directory}; }`,
       ...(file.append ? [] : [`{ [ ! -f ${name} ] || true >${name}; }`]),
-      `command exec ${at + 1}>>${name}`,
+      isCopied ? buildHandOver(at + 1, name) : `command exec ${at + 1}>>${name}`,
     ];
-    return [`${steps.join(' && ')} || { printf '%s\\n' ${quoteShellWord(advice)} >&2; exit 1; }`];
+    const line = `${steps.join(' && ')} || { printf '%s\\n' ${quoteShellWord(advice)} >&2; exit 1; }`;
+    if (at === 0 || stdout === undefined) return [line];
+    // Two pipes to one file would lose the order between the streams.
+    const first = quoteShellWord(finishPattern(stdout.path, account));
+    return [`if [ ${name} -ef ${first} ]; then exec 2>&1; else ${line}; fi`];
   });
+  return isCopied ? [...lines, 'exec 3>&- 4>&-'] : lines;
+}
+
+/** Only a regular file can be truncated, so the task writes to any other directly. */
+function buildHandOver(descriptor: number, name: string): string {
+  const handOver = `echo ${descriptor} $$ >&3 && read -r MESOZOO_REPLY <&3`;
+  return `command exec 4>>${name} && if [ -f /proc/self/fd/4 ]; then ${handOver}; else exec ${descriptor}>&4; fi`;
 }
 
 /** Inputs are copied only into a sandbox. In a user's directory they could overwrite files. */

@@ -150,15 +150,27 @@ export function isBatch(attempt: Pick<Attempt, 'task'>): boolean {
   return attempt.task?.prerequisites !== undefined && getInstance(attempt) === undefined;
 }
 
-/**
- * Whether a batch attempt is to be interrupted, but has had no signal yet, because the reason is
- * still being saved. A limit that it has exceeded is no interruption.
- */
-export function isAheadOfInterruption(attempt: Attempt): boolean {
-  const { stopping } = attempt;
-  if (!isBatch(attempt) || !stopping?.isFirst || stopping.saved) return false;
-  const { cause, verdict } = stopping;
+/** Whether a batch attempt is being interrupted. A limit that it has exceeded is no interruption. */
+export function isInterrupted(attempt: Attempt): boolean {
+  if (!isBatch(attempt) || attempt.stopping === undefined) return false;
+  const { cause, verdict } = attempt.stopping;
   return cause !== 'abandoned' && cause !== 'timedOut' && verdict?.state !== 'TASK_FAILED';
+}
+
+/** Whether the command has ended by itself, although its attempt was being interrupted. */
+export function hasOwnResult(attempt: Attempt, end: ProcessEnd): boolean {
+  if (end.kind === 'vanished' || !isInterrupted(attempt)) return false;
+  // It has had no signal yet, because the reason is still being saved.
+  if (attempt.stopping!.isFirst && !attempt.stopping!.saved) return true;
+  // A rank can end because a signal has affected another, of which this agent knows nothing.
+  return end.isUnaffected === true && (getVariable(attempt, 'MESOZOO_RANKS') ?? '1') === '1';
+}
+
+/** Whether a batch attempt's command has ended by itself, and its results are being stored. */
+export function isStoringOwnResult(attempt: Attempt): boolean {
+  return (
+    isBatch(attempt) && attempt.lifecycle.matches('finalizing') && attempt.stopping === undefined
+  );
 }
 
 /**

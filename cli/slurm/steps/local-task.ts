@@ -8,7 +8,7 @@
 
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, constants, openSync, rmSync } from 'node:fs';
+import { closeSync, constants, fstatSync, openSync, rmSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { constants as os } from 'node:os';
 import { join } from 'node:path';
@@ -100,7 +100,10 @@ export interface PmiHandlers {
 /** Returning a promise applies backpressure: the stream is not read until it resolves. */
 export type OutputHandler = (stream: Stream, bytes: Buffer) => Promise<unknown> | undefined;
 
-/** `descriptors` are used as the task's stdin, stdout and stderr instead of pipes. */
+/**
+ * `descriptors` are used as the task's stdin, stdout and stderr instead of pipes, except for files
+ * that srun has opened: the task would truncate those by opening /dev/stdout.
+ */
 export function startLocalTask(
   spec: TaskSpec,
   output: OutputHandler,
@@ -108,12 +111,16 @@ export function startLocalTask(
   descriptors?: readonly number[],
 ): StepTask {
   const { env } = spec;
-  const pipes = descriptors ? [] : createOutputPipes(env[JOB_DIRECTORY_VARIABLE]!);
+  const isDirect = descriptors?.slice(1).every((fd) => fd <= 2 || !fstatSync(fd).isFile());
+  const pipes = isDirect ? [] : createOutputPipes(env[JOB_DIRECTORY_VARIABLE]!);
+  // Two pipes to one file would lose the order between the streams.
+  const isOneFile = descriptors !== undefined && descriptors[1] === descriptors[2];
+  const writers = pipes.map(({ writer }) => (isOneFile ? pipes[0]!.writer : writer));
   const child = spawn('perl', [LAUNCHER, ...getKernelNumbers()], {
     // The task's variables must not affect Perl.
     env: { PATH: `/usr/bin:/bin:${env.PATH}` },
     stdio: [
-      ...(descriptors ?? ['pipe' as const, ...pipes.map(({ writer }) => writer)]),
+      ...(isDirect ? descriptors! : [descriptors?.[0] ?? ('pipe' as const), ...writers]),
       'pipe',
       env.PMI_FD === undefined ? 'ignore' : 'pipe',
     ],

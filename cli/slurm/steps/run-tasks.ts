@@ -138,8 +138,9 @@ function startTask(
   handlers: PmiHandlers,
 ): StepTask {
   const label = options.has('label') ? `${String(rank).padStart(String(tasks - 1).length)}: ` : '';
-  const output = new TaskOutput(descriptors, label, options.has('unbuffered'));
   const isDirect = (tasks === 1 && label === '') || (rank === 0 && options.has('pty'));
+  const isUnbuffered = options.has('unbuffered') || (isDirect && !socket);
+  const output = new TaskOutput(descriptors, label, isUnbuffered);
   const task = socket
     ? startRemoteTask(socket, spec, output.onOutput, handlers)
     : startLocalTask(spec, output.onOutput, handlers, isDirect ? descriptors : undefined);

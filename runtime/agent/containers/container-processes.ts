@@ -34,6 +34,7 @@ import type { CgroupManager } from '../cgroups/cgroup-manager.ts';
 import { listAllowedCpus } from '../host/host-load.ts';
 import type { RunAsRoot } from '../host/run-as-root.ts';
 import type { User, UserLookupResult } from '../host/users.ts';
+import type { ProcessStat } from '../linux/proc.ts';
 import { isSingleStep } from '../linux/recipients.ts';
 import { findReloadTargets } from '../linux/signal-targets.ts';
 import { sendSignal } from '../linux/signals.ts';
@@ -219,8 +220,11 @@ export class ContainerProcesses extends LinuxProcesses {
     else if (kind === undefined || to !== 'command') super.signal(identity, signal, to);
     // In a bubblewrap sandbox, our process is `bwrap`, and the command is its grandchild. `usage`
     // shows that the process still lives, and so that its pid has not been reused.
-    else if (super.usage(identity) !== undefined)
-      sendSignal(findSandboxCommand(identity.pid) ?? 0, signal);
+    else if (super.usage(identity) !== undefined) {
+      const pid = findSandboxCommand(identity.pid) ?? 0;
+      this.findStopEffect(identity)?.noteSignal(signal, [{ pid }]);
+      sendSignal(pid, signal);
+    }
   }
 
   /** See `Processes.terminate`. */
@@ -255,7 +259,10 @@ export class ContainerProcesses extends LinuxProcesses {
       // A marker without a record means that all processes have had SIGTERM already.
       if (record.isEmpty && hasGrace(run)) return;
       setGrace(run, true);
-      void new Termination({ listMembers, record, closed: this.closing.signal }, signal).run();
+      const effect = this.findStopEffect(identity);
+      const onSignal = (recipient: ProcessStat) => effect?.noteSignal(signal, [recipient]);
+      const deps = { listMembers, record, onSignal, closed: this.closing.signal };
+      void new Termination(deps, signal).run();
     } else if (record.isEmpty) {
       record.add(['task']);
       this.signal(identity, signal, 'command');
@@ -399,6 +406,7 @@ export class ContainerProcesses extends LinuxProcesses {
     const container = new Container(this.docker, id, this.getCheckpoint(sandbox), {
       ended: new Promise((ended) => super.watch(sandbox, identity, ended)),
       kill: () => super.signal(identity, 'SIGKILL'),
+      noteSignal: (...args) => this.findStopEffect(identity)?.noteSignal(...args),
     });
     this.containers.set(sandbox, container);
     return container;

@@ -17,6 +17,7 @@ const SHELL_NAME = /^-?(a|ba|da|k|z)?sh$/;
 const LAUNCHER_NAME = /^Name:\t(bwrap|npm( .*)?|su|runuser|sudo|timeout)$/m;
 /** An init process would forward a reload signal to a shell, which dies of it. */
 const INIT_NAME = /^Name:\t(docker-init|podman-init|catatonit|dumb-init|tini(-static)?)$/m;
+const IGNORED_BY_DEFAULT: readonly string[] = ['SIGCHLD', 'SIGURG', 'SIGWINCH'];
 
 export interface Disposition {
   readonly kind: 'shell' | 'launcher' | 'init' | 'program';
@@ -98,6 +99,18 @@ export function findHandlers(members: readonly ProcessStat[], signal: TaskSignal
     });
   const handlers = find(false);
   return handlers.length > 0 ? handlers : find(true);
+}
+
+/** Whether the process would handle the signal or die of it. Suspending and continuing do not count. */
+export function isAffectedBy(pid: number, signal: TaskSignal): boolean {
+  const status = readProc(`/proc/${pid}/status`);
+  if (status === undefined || signal === 'SIGSTOP' || signal === 'SIGCONT') return false;
+  if (isInMask(status, 'SigCgt', signal) || isInSigwait(pid)) return true;
+  // The kernel queues a blocked signal even if it is ignored, and signalfd(2) can read it. A shell
+  // blocks signals only while it forks.
+  const [program = ''] = readProc(`/proc/${pid}/cmdline`)?.split('\0') ?? [];
+  if (isInMask(status, 'SigBlk', signal) && !SHELL_NAME.test(basename(program))) return true;
+  return !isInMask(status, 'SigIgn', signal) && !IGNORED_BY_DEFAULT.includes(signal);
 }
 
 /** Whether the process has been sent the signal while it blocks it. */

@@ -27,6 +27,8 @@ export interface TerminationDeps {
   /** Returns the task's live processes, the main one first. */
   listMembers(): readonly ProcessStat[];
   readonly record: StopRecord;
+  /** Called before a process of the task gets the signal. */
+  onSignal(recipient: ProcessStat): void;
   /** Aborted when the agent stops. The next agent process continues from `record`. */
   readonly closed: AbortSignal;
 }
@@ -78,7 +80,7 @@ export class Termination {
     if (isRank) {
       const listMembers = () => listDescendants(this.deps.listMembers(), launcher);
       void new Termination({ ...this.deps, listMembers }, this.signal).run(isNew);
-    } else if (isNew) sendSignal(members[0]!.pid, this.signal);
+    } else if (isNew) this.send(members[0]!);
   }
 
   /** Returns the processes whose exit ends this round. */
@@ -102,11 +104,17 @@ export class Termination {
     const inImage = findBelowApptainer(members);
     for (const [other, kind] of others)
       if (ancestors.has(other.pid) && (kind === 'shell' || !isFirst))
-        sendSignal(other.pid, kind === 'shell' && inImage.has(other) ? 'SIGSTOP' : this.signal);
+        if (kind === 'shell' && inImage.has(other)) sendSignal(other.pid, 'SIGSTOP');
+        else this.send(other);
     // An srun would pass the signal on to its tasks, which get it from their own agents already.
-    for (const target of targets) if (!isSrun(target)) sendSignal(target.pid, this.signal);
+    for (const target of targets) if (!isSrun(target)) this.send(target);
     for (const target of targets) if (inImage.has(target)) sendSignal(target.pid, 'SIGCONT');
     return targets;
+  }
+
+  private send(recipient: ProcessStat): void {
+    this.deps.onSignal(recipient);
+    sendSignal(recipient.pid, this.signal);
   }
 
   private wait(delayMs = POLL_MS): Promise<void> {

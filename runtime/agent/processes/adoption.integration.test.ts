@@ -5,10 +5,13 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { setTimeout as pause } from 'node:timers/promises';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
 import { silentLog } from '#actors/testing/silent-log.ts';
 import { CgroupManager } from '../cgroups/cgroup-manager.ts';
+import { isGone, readStat } from '../linux/proc.ts';
+import { TemporaryDirectories } from '../sandbox/temporary.ts';
 import { LinuxProcesses } from './processes.ts';
 
 const node = join(import.meta.dirname, '../../../node_modules/.bin/node');
@@ -77,4 +80,29 @@ describe('an agent that is killed with -9', () => {
       expect(readFileSync(ran, 'latin1')).toBe('once\n');
     },
   );
+});
+
+it('an agent keeps nothing of the commands that it has only looked up, once they have ended', async () => {
+  const killed = agent('never', 'exec sleep 600');
+  await once(killed.stdout!, 'data');
+  killed.kill('SIGKILL');
+  await once(killed, 'exit');
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  const protect = vi.spyOn(TemporaryDirectories.prototype, 'protect');
+  onTestFinished(() => {
+    protect.mockRestore();
+    vi.useRealTimers();
+  });
+  const countPolled = () => {
+    protect.mockClear();
+    vi.advanceTimersToNextTimer();
+    return protect.mock.calls.length;
+  };
+  next = new LinuxProcesses(root, silentLog);
+  expect(next.find('before.1')).toBeDefined();
+  const orphan = next.find('task.1')!;
+  expect(countPolled()).toBe(1);
+  next.signal(orphan, 'SIGKILL');
+  while (!isGone(readStat(orphan.pid))) await pause(5);
+  expect(countPolled()).toBe(0);
 });

@@ -72,6 +72,8 @@ export function buildWrapperRequest(
     owner,
     keeps_account: spec.runsAsAgent ? 'keeps' : '',
     terminal: typeof spec.input === 'object' ? 'terminal' : '',
+    redirects_output: spec.redirectsOutput ? 'redirects' : '',
+    is_log: spec.isOutputLog ? 'log' : '',
     // Killing a container's relay would free no memory, and lose the container's output.
     oom_adjustment: spec.runsAsAgent ? '' : String(computeOomAdjustment(spec, context.sharedMiB)),
     limits: buildLimits(spec),

@@ -21,6 +21,7 @@ import { sendSignal } from '../linux/signals.ts';
 import { isSrun } from '../linux/step-processes.ts';
 import { getCgroupName, getSandboxOfRun, getWorkOfRun } from '../sandbox/layout.ts';
 import { readEnd, type StartRecord, setGrace } from '../sandbox/runs.ts';
+import { StopEffect } from './stop-effect.ts';
 
 /**
  * While a command's CPU time stands still, we reuse its last usage instead of reading it. A coarse
@@ -37,6 +38,7 @@ export interface HostContext {
 
 export class ProcessTree {
   readonly started: StartRecord;
+  readonly stopEffect: StopEffect;
   /** The wrapper has reported the exit, and may be running another command by now. */
   hasLeftWrapper = false;
   private readonly hostContext: HostContext;
@@ -47,6 +49,7 @@ export class ProcessTree {
   constructor(started: StartRecord, hostContext: HostContext) {
     this.started = started;
     this.hostContext = hostContext;
+    this.stopEffect = new StopEffect(started.run, () => this.leader() !== undefined);
   }
 
   /** Undefined if cgroups are turned off or unusable, or were removed before our first look. */
@@ -85,6 +88,7 @@ export class ProcessTree {
   /** See `Processes.signal`. */
   signal(signal: TaskSignal, to?: Recipients): void {
     if (to === 'command') {
+      this.stopEffect.noteSignal(signal, [this.started.identity]);
       if (this.leader() !== undefined) sendSignal(this.started.identity.pid, signal);
       return;
     }
@@ -100,6 +104,7 @@ export class ProcessTree {
       recipients.length === all.length && to !== 'handlers'
         ? selectSignalTargets(all, this.started.identity.pid)
         : recipients.map(({ pid }) => pid);
+    this.stopEffect.noteSignal(signal, recipients);
     for (const target of targets) sendSignal(target, signal);
     if (signal === 'SIGKILL') this.wakeWrapper();
   }
@@ -171,9 +176,11 @@ export class ProcessTree {
       leader === undefined
         ? !this.hasLeftWrapper && this.findPredating(wrapperPid) && readEnd(run) === undefined
         : leader.parent === wrapperPid;
+    // The copier of the output is no member. Only it stays in the wrapper's session.
+    const wrapperSession = hasWrapper && readStat(wrapperPid)?.session;
     const found = new Set([
       ...(hasWrapper
-        ? table.listDescendants(wrapperPid)
+        ? table.listDescendants(wrapperPid).filter(({ session }) => session !== wrapperSession)
         : table.listBySandbox(getWorkOfRun(run), startTime)),
       ...(leader === undefined ? [] : table.listSession(leader.pid)),
     ]);

@@ -8,7 +8,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { LaunchSpec, ProcessEnd, ProcessIdentity } from '#actors/ports/processes.ts';
 import { silentLog } from '#actors/testing/silent-log.ts';
@@ -153,10 +153,8 @@ describe('a launch', () => {
     await runToEnd('readlink /proc/$$/fd/*');
     const files = output().trim().split('\n');
     expect(files.filter((file) => /^socket:|wrapper/.test(file))).toEqual([]);
-    expect(files.filter((file) => file.startsWith(root)).map((file) => basename(file))).toEqual([
-      'stdout',
-      'stderr',
-    ]);
+    expect(files.filter((file) => file.startsWith(root))).toEqual([]);
+    expect(files.filter((file) => file.startsWith('pipe:'))).toHaveLength(2);
   });
 
   it('of an unknown user fails with a message and starts nothing', async () => {

@@ -81,6 +81,7 @@ import { LinuxLending } from './lending.ts';
 import { PendingLaunch } from './pending-launch.ts';
 import { probe } from './probe.ts';
 import { type HostContext, ProcessTree } from './process-tree.ts';
+import type { StopEffect } from './stop-effect.ts';
 
 const TEMPORARY_CHECK_MS = 5_000;
 
@@ -111,14 +112,18 @@ export class LinuxProcesses implements Processes {
   /** Keyed by sandbox. */
   private readonly children = new Map<string, Child>();
   /**
-   * Every launched, found or watched command until its exit is reported; keyed by `getIdentityKey`.
+   * Every launched or watched command until its exit is reported, and those in `unwatched`; keyed by
+   * `getIdentityKey`.
    */
   private readonly trees = new Map<string, ProcessTree>();
+  /** The commands that `find` has found running, until they exit or are watched. */
+  private readonly unwatched = new Set<ProcessTree>();
   /** Maps each exec command to the sandbox of the task in which it runs. */
   private readonly execCommands = new Map<ExecProcess, string>();
   /** The runs whose link to TMPDIR was restored, perhaps just after their wrapper had removed it. */
   private readonly relinked = new Set<string>();
   private readonly temporaryTimer = setInterval(() => {
+    for (const tree of this.unwatched) if (tree.leader() === undefined) this.forget(tree);
     for (const { started } of this.trees.values()) {
       if (this.temporary.restoreLink(started.run)) this.relinked.add(started.run);
       this.temporary.protect(started.run);
@@ -221,16 +226,17 @@ export class LinuxProcesses implements Processes {
       return;
     }
     const tree = this.getProcessTree(started);
+    this.unwatched.delete(tree);
     const finish = (end: ProcessEnd) => {
-      tree.close();
+      this.forget(tree);
       this.hostContext.cgroups?.release(sandbox);
-      this.trees.delete(getIdentityKey(started.identity));
       for (const [command, host] of this.execCommands) if (host === sandbox) command.destroy();
       // The wrapper normally removes the temporary directory, but not if it has ended without a
       // record.
       if (this.relinked.delete(started.run) || end.kind === 'vanished')
         this.temporary.remove(started.run);
-      ended(end);
+      const isOwn = end.kind !== 'vanished' && !end.duringShutdown && tree.stopEffect.isUnaffected;
+      ended(isOwn ? { ...end, isUnaffected: true } : end);
     };
     // An earlier agent process has launched the command, so no wrapper will report its exit to us.
     if (child === undefined) {
@@ -250,11 +256,25 @@ export class LinuxProcesses implements Processes {
 
   find(sandbox: string): ProcessIdentity | undefined {
     const started = findOrFence(this.getSandboxPath(sandbox));
-    return started && this.getProcessTree(started).started.identity;
+    if (started === undefined) return undefined;
+    const key = getIdentityKey(started.identity);
+    // Most kept sandboxes have ended long ago. Nobody will watch them, so nothing would remove them.
+    if (!this.trees.has(key) && new ProcessTree(started, this.hostContext).leader() !== undefined)
+      this.unwatched.add(this.getProcessTree(started));
+    return started.identity;
   }
 
   signal(identity: ProcessIdentity, signal: TaskSignal, to?: Recipients): void {
     this.trees.get(getIdentityKey(identity))?.signal(signal, to);
+  }
+
+  trackStop(identity: ProcessIdentity): void {
+    this.findStopEffect(identity)?.begin();
+  }
+
+  /** Returns undefined once the command's exit has been reported. */
+  protected findStopEffect(identity: ProcessIdentity): StopEffect | undefined {
+    return this.trees.get(getIdentityKey(identity))?.stopEffect;
   }
 
   usage(identity: ProcessIdentity): ProcessUsage | undefined {
@@ -490,6 +510,12 @@ export class LinuxProcesses implements Processes {
   private getProcessTree(started: StartRecord): ProcessTree {
     const key = getIdentityKey(started.identity);
     return this.trees.getOrInsertComputed(key, () => new ProcessTree(started, this.hostContext));
+  }
+
+  private forget(tree: ProcessTree): void {
+    tree.close();
+    this.trees.delete(getIdentityKey(tree.started.identity));
+    this.unwatched.delete(tree);
   }
 
   protected getSandboxPath(sandbox: string): string {

@@ -20,7 +20,16 @@ import { basename, dirname } from 'node:path';
 import { makeTraversable } from '../../storage/traversable.ts';
 
 const [WORK, RUNS, TEMPORARY] = ['work', '.runs', '.tmp'];
-const COMPACT_RECORDS = ['started', 'result', 'exit', 'grace', 'signalled', 'stop', 'execs'];
+const COMPACT_RECORDS = [
+  'started',
+  'result',
+  'exit',
+  'grace',
+  'signalled',
+  'unaffected',
+  'stop',
+  'execs',
+];
 
 /** A command of the agent's own account can create anything beside its compact work directory. */
 export function isSandboxName(name: string): boolean {

@@ -1,4 +1,6 @@
 /** Describes, for a task's owner, the limit that its command exceeded. */
+import { constants } from 'node:os';
+import { getSystemErrorName } from 'node:util';
 import type { Limitation } from '#actors/ports/processes.ts';
 import { MIB } from '#protocol/core/units.ts';
 
@@ -6,12 +8,15 @@ import { MIB } from '#protocol/core/units.ts';
 const NO_LIMIT_BYTES = 2 ** 60;
 
 /**
- * Parses the part of an exit record that `exceeded_limits` in cgroups.pl wrote. A value that the
- * kernel does not provide is 0.
+ * Parses the part of an exit record that `exceeded_limits` in cgroups.pl or `finish_output` in
+ * output.pl wrote. A value that the kernel does not provide is 0.
  */
 export function parseLimitation(record: string): Limitation | undefined {
   const [, name, limit, peak] = / (memory|processes)=(\d+)(?:,(\d+))?/.exec(record) ?? [];
-  if (name === undefined) return undefined;
+  if (name === undefined) {
+    const errno = / output=(\d+)/.exec(record)?.[1];
+    return errno === undefined ? undefined : describeLostOutput(Number(errno));
+  }
   if (name === 'memory')
     return {
       reason: 'REASON_CONTAINER_LIMITATION_MEMORY',
@@ -27,6 +32,30 @@ export function parseLimitation(record: string): Limitation | undefined {
       limit === '0'
         ? 'The agent has reached its own limit on processes and threads'
         : `Process limit reached: limit ${limit}, with threads. Allow more with --limit-processes`,
+  };
+}
+
+export function describeLostOutput(errno: number): Limitation {
+  const { ENOSPC, EDQUOT, EFBIG } = constants.errno;
+  const explain = (cause: string) => `Its output is incomplete: ${cause}`;
+  const reason = 'REASON_CONTAINER_LIMITATION_DISK';
+  if (errno === ENOSPC || errno === EDQUOT)
+    return {
+      reason,
+      message: explain(
+        'the disk or quota was full. Free some space, or write to another disk (-o FILE)',
+      ),
+    };
+  if (errno === EFBIG)
+    return {
+      reason,
+      message: explain('the file reached its size limit. Raise limits.fileSizeMiB'),
+    };
+  return {
+    reason: 'REASON_RESULTS_MISSING',
+    message: explain(
+      `its file system has failed, or the process that copies it was killed (${getSystemErrorName(-errno)}). Run the task again`,
+    ),
   };
 }
 

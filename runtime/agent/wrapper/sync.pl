@@ -42,6 +42,7 @@ sub sync_as_owner {
   $0 = 'mesozoo-sync';
   # If we hang, we must not keep the agent's socket or the command's terminal open.
   close STDIN;
+  open STDOUT, '>&', get_stdout_file();
   reset_inheritance(2);
   set_uids(-1, leave_agent_account(split ' ', $request->{owner}), -1) if $request->{owner};
   # The checks name the working directory, those of the output files, and the sources of a container's mounts.

@@ -12,8 +12,8 @@
 #   started PID TIME PARENT BOOT     TIME is the start time from /proc/PID/stat
 #   failed REASON                    instead of `started`; NUL encodes a line break
 #   ended STATUS MICROSECONDS KIB    after either: CPU time and peak resident memory from wait4(2); then `clean` if no
-#                                    process remains, the limit that the command exceeded (cgroups.pl), and the
-#                                    answer of host-state.sh
+#                                    process remains, the limit that the command exceeded (cgroups.pl),
+#                                    `output=ERRNO` if output is missing (output.pl), and the answer of host-state.sh
 #
 # The same records are stored in the symbolic links `started` and `exit` of the run, because creating a link is
 # atomic and fails if the name exists. The agent creates a *directory* `started` to fence off a run that has not started
@@ -24,7 +24,7 @@ my $role = shift;
 my ($boot, @numbers) = @ARGV;
 our %NUMBER = map { /(.*)=(.*)/ ? ($1, $2 + 0) : () } @numbers;
 our $HERE = __FILE__ =~ s{/[^/]*$}{}r;
-require "$HERE/$_" for qw(inheritance.pl launcher.pl cgroups.pl exec.pl probe.pl connection.pl sync.pl);
+require "$HERE/$_" for qw(inheritance.pl launcher.pl cgroups.pl exec.pl probe.pl connection.pl output.pl sync.pl);
 # Read now, because an upgrade may remove the file while a command runs.
 my $HOST_STATE_SCRIPT = read_file("$HERE/../../basics/host-state.sh");
 # The names of a request's first values, in order. Perl has no JSON parser without modules, so we take each line's key.
@@ -39,6 +39,7 @@ my ($IGNORED_SET, $EMPTY_SET) = (pack('Q', 0x4A07), pack('Q', 0));
 my ($IDLE_SECONDS, $BRIEF_TICKS) = (0.5, 50);
 # A process that survives SIGKILL this long is blocked on a device or has changed its user.
 my $KILL_SECONDS = 5;
+our $copier;
 my ($is_busy, $microseconds, $kib_max, @temporary, $temporary_lock);
 
 $SIG{$_} = 'IGNORE' for @IGNORED;
@@ -59,9 +60,8 @@ run_exec(@exec_args) if @exec_args;
 reply('ready');
 while (my $request = read_request()) {
   my $end = run($request);
+  close_outputs();
   my $is_recorded = record_exit($request, $end);
-  close STDOUT;
-  close STDERR;
   # An agent that runs syncs the end in its journal, together with others.
   reply("ended $end") or sync_records($request);
   # The disk is full, so the exit record is missing. The agent has our reply, but cannot checkpoint it either, and would
@@ -109,18 +109,28 @@ sub run {
   my $status = $pid ? await_exit($pid) : 125;
   # Honor the grace period: a shell dies of SIGTERM at once, while a server that it started may still be saving.
   my $has_leftovers;
-  pause(0.02) while $has_leftovers = has_children() and -l "$request->{records}grace";
+  copy_brief_output() or pause(0.02) while $has_leftovers = has_children() and -l "$request->{records}grace";
   my @exceeded = exceeded_limits();
   my $now = syscall $NUMBER{times}, 0;
   my $may_reuse = $is_busy && $now - $started_at < $BRIEF_TICKS && $pid && !$has_leftovers && !@exceeded;
   my $is_clean = $may_reuse && can_reuse_cgroups() || kill_remaining();
+  # A success would promise that the output is whole.
+  if (my $errno = finish_output($status)) {
+    push @exceeded, "output=$errno";
+    $status ||= 1;
+  }
+  $is_clean = 0 if $copier;
   # We ask systemd whether the host is shutting down, because a command that the shutdown has ended is lost, not failed
   # (docs/design/agents.md#restarts-and-shutdowns). The question takes longer than a brief command does. So we skip it
   # if a brief command has succeeded, and we have not been sent a signal ourselves. We skip it too for a command that
-  # the agent is stopping, which has no result of its own, whatever its status.
-  my $is_stopped = -l "$request->{records}grace";
+  # the agent is stopping: it knows whether a signal has affected the command (stop-effect.ts), unless we have been sent
+  # one too, or the command is a container, which its engine stops.
   syscall $NUMBER{sigpending}, my $pending = $EMPTY_SET, 8;
-  my $is_calm = !$status && $pending eq $EMPTY_SET && $now - $started_at < $BRIEF_TICKS;
+  unlink "$request->{records}unaffected" if $pending ne $EMPTY_SET;
+  my $is_unaffected = -l "$request->{records}unaffected";
+  my $is_stopped = !$is_unaffected && -l "$request->{records}grace";
+  my $is_calm = !$status && $pending eq $EMPTY_SET && $now - $started_at < $BRIEF_TICKS
+    || $is_unaffected && !$request->{keeps_account};
   my @host_state = $is_calm || $is_stopped ? () : read_host_state();
   my $is_long = length $request->{sync_after_ms} && ($now - $started_at) * 10 > $request->{sync_after_ms};
   my $has_result = $is_long && $pid && !$is_stopped;
@@ -151,24 +161,18 @@ sub read_host_state {
 sub start {
   my ($request) = @_;
   create_temporary($request);
-  open_outputs($request);
   lock_temporary();
+  open_outputs($request);
   create_cgroups($request);
   my $pid = fork // die "failed to fork a process: $!\n";
-  return $pid if $pid;
+  if ($pid) {
+    close_command_ends();
+    return $pid;
+  }
+  connect_outputs();
   eval { become_command($request) };
   report_failure($@);
   exit 125;
-}
-
-# Changes the owner of the directory last, because the owner could replace these files with links.
-sub open_outputs {
-  my ($request) = @_;
-  my $work = $request->{work};
-  open STDOUT, '>>', "$work/stdout" or die "$work/stdout: $!\n";
-  open STDERR, '>>', "$work/stderr" or die "$work/stderr: $!\n";
-  my @owner = split ' ', $request->{owner} or return;
-  chown(@owner[0, 1], \*STDOUT, \*STDERR, $work) == 3 or die "$work could not be given to its user: $!\n";
 }
 
 sub create_temporary {
@@ -182,8 +186,7 @@ sub create_temporary {
   push @temporary, $link;
 }
 
-# systemd-tmpfiles deletes old files in /tmp, but skips a locked directory. Call this when the outputs are open, or the
-# directory would get their descriptor.
+# systemd-tmpfiles deletes old files in /tmp, but skips a locked directory.
 sub lock_temporary {
   return unless @temporary and $temporary[0] =~ m{^/tmp/};
   flock $temporary_lock, $LOCK_SH_NB if open $temporary_lock, '<', $temporary[0];
@@ -221,6 +224,7 @@ sub become_command {
   record_start($request, $started) unless @exec_args;
   enter_account($uid) if defined $uid;
   reply("started $started") unless @exec_args;
+  connect_prelude();
   execute($request->{argv});
 }
 
@@ -284,7 +288,7 @@ sub set_limit {
 sub await_exit {
   my ($command) = @_;
   while (1) {
-    my ($pid, $status) = reap(0);
+    my ($pid, $status) = reap(copy_brief_output() ? $WNOHANG : 0);
     exit 1 if $pid < 0;
     return shell_status($status) if $pid == $command;
   }
@@ -331,7 +335,7 @@ sub kill_descendants {
   opendir my $processes, '/proc' or return;
   my (%children, %group_of);
   # Kill during the scan, youngest first: a process that keeps forking and exiting would be gone before the scan ends.
-  for my $pid (reverse grep {/^\d/} readdir $processes) {
+  for my $pid (reverse grep { /^\d/ and $_ != $copier } readdir $processes) {
     my ($parent, $group) = read_file("/proc/$pid/stat") =~ /.*\) \S (\d+) (\d+)/s or next;
     kill 'KILL', -$group if $parent == $wrapper and $group > 1;
     push @{ $children{$parent} }, $pid;

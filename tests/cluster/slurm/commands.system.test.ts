@@ -58,6 +58,18 @@ describe("Slurm's commands", { timeout: 300_000 }, () => {
     ]);
   });
 
+  it('keep what a job or a step has printed before it opens /dev/stdout', async () => {
+    const lines = await shell(`sbatch -QW -o out <<'END' || echo failed
+#!/bin/bash
+echo 1; echo 2 >/dev/stderr
+srun sh -c 'echo 3; echo 4 >/dev/stdout'
+srun -o step sh -c 'echo 5; echo 6 >&2; echo 7 >/dev/stdout; printf 8 >/dev/stderr'
+END
+      cat out step; echo
+      srun sh -c 'echo 9; echo 10 >/dev/stdout'`);
+    expect(lines).toEqual(['1', '2', '3', '4', '5', '6', '7', '8', '9', '10']);
+  });
+
   it('start steps on all nodes of a job that holds the whole cluster', async () => {
     const lines = await shell(`sbatch -QW -N2 --ntasks-per-node=2 -o out <<'END' || echo failed
 #!/bin/bash

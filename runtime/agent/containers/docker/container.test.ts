@@ -24,7 +24,11 @@ test('a container whose relay ends in a shutdown is lost, without a word from th
   });
   const deps = { engine, inventory, log, engineOutageMs: -1, closed: new AbortController().signal };
   const relayEnd = { kind: 'exited', exitCode: 0, atMs: 5, duringShutdown: true } as const;
-  const relay = { ended: Promise.resolve(relayEnd), kill: () => undefined };
+  const relay = {
+    ended: Promise.resolve(relayEnd),
+    kill: () => undefined,
+    noteSignal: () => undefined,
+  };
   const checkpoint = new ContainerCheckpoint(directory);
 
   const lost = { kind: 'vanished', duringShutdown: true, atMs: 5 };

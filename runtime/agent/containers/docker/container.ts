@@ -5,11 +5,18 @@
  * forks the command. The container's *members* are its processes, as the host sees them.
  */
 
+import { constants } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from '#actors/ports/actor.ts';
-import type { ProcessEnd, ProcessUsage, Recipients, StopTarget } from '#actors/ports/processes.ts';
+import type {
+  Limitation,
+  ProcessEnd,
+  ProcessUsage,
+  Recipients,
+  StopTarget,
+} from '#actors/ports/processes.ts';
 import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import { flag, optional, record } from '#protocol/core/checks.ts';
 import { type TaskSignal, taskSignals } from '#protocol/tasks/spec/signals.ts';
@@ -20,7 +27,8 @@ import { selectRecipients } from '../../linux/recipients.ts';
 import { getSignalName, sendSignal } from '../../linux/signals.ts';
 import { StopRecord } from '../../linux/stop-record.ts';
 import { Termination } from '../../linux/termination.ts';
-import { formatMemoryLimit } from '../../sandbox/limitation.ts';
+import type { StopEffect } from '../../processes/stop-effect.ts';
+import { describeLostOutput, formatMemoryLimit } from '../../sandbox/limitation.ts';
 import type { CreatedContainer } from '../launch/prepared.ts';
 import type { ContainerCheckpoint } from './checkpoint.ts';
 import { type Engine, encodeFilters, type Inspected, inspected } from './engine.ts';
@@ -55,6 +63,7 @@ export interface ContainerDeps {
 export interface Relay {
   readonly ended: Promise<ProcessEnd>;
   kill(): void;
+  readonly noteSignal: StopEffect['noteSignal'];
 }
 
 export class Container {
@@ -121,6 +130,7 @@ export class Container {
         // An earlier agent process has sent the signal. Many servers take a second one as an order
         // to abandon their work.
         if (!record.isEmpty) return;
+        this.relay.noteSignal(signal ?? 'SIGTERM');
         if (await this.signalByEngine(name)) return record.add(['task']);
       } else if (this.excludeInit(members).length > 0)
         return this.terminateProcesses(signal, to, record);
@@ -183,8 +193,10 @@ export class Container {
    */
   private async deliver(signal: TaskSignal, to: Recipients | undefined): Promise<boolean> {
     const members = this.members();
-    if (this.listMembers === undefined || !members.every(maySignal))
+    if (this.listMembers === undefined || !members.every(maySignal)) {
+      this.relay.noteSignal(signal);
       return this.signalByEngine(signal);
+    }
     const processes = this.excludeInit(members);
     if (processes.length === 0) {
       // The command is not forked yet, or an earlier agent process stopped init for a grace period.
@@ -196,6 +208,7 @@ export class Container {
     const recipients = selectRecipients(processes, signal, to ?? 'all');
     const isKill =
       signal === 'SIGKILL' && (to === undefined || recipients.length === processes.length);
+    this.relay.noteSignal(signal, recipients);
     for (const { pid } of isKill ? members : recipients) sendSignal(pid, signal);
     return true;
   }
@@ -206,11 +219,17 @@ export class Container {
     if (record.has('task')) return;
     const listMembers = () => this.excludeInit(this.members());
     if (to === 'topmost') {
-      void new Termination({ listMembers, record, closed: this.deps.closed }, signal).run();
+      const onSignal = (recipient: ProcessStat) => this.relay.noteSignal(signal, [recipient]);
+      void new Termination(
+        { listMembers, record, onSignal, closed: this.deps.closed },
+        signal,
+      ).run();
       return;
     }
     record.add(['task']);
-    for (const { pid } of selectRecipients(listMembers(), signal, to)) sendSignal(pid, signal);
+    const recipients = selectRecipients(listMembers(), signal, to);
+    this.relay.noteSignal(signal, recipients);
+    for (const { pid } of recipients) sendSignal(pid, signal);
   }
 
   /** Returns false if the engine is unavailable. */
@@ -331,12 +350,15 @@ export class Container {
         );
     }
     const signal = getSignalName(state.ExitCode - 128);
+    const lostOutput = findLostOutput(relayEnd);
     const details = {
       ...this.used,
+      ...(relayEnd.kind === 'exited' && relayEnd.isUnaffected && { isUnaffected: true as const }),
+      ...(lostOutput && { limitation: lostOutput }),
       ...((await this.ranOutOfMemory(state)) && this.buildOomDetails()),
     };
     return signal === undefined
-      ? { kind: 'exited', exitCode: state.ExitCode, ...details }
+      ? { kind: 'exited', exitCode: state.ExitCode || (lostOutput ? 1 : 0), ...details }
       : { kind: 'signalled', signal, ...details };
   }
 
@@ -376,6 +398,13 @@ function normalizeSignal(text: string): string {
   if (/^\d+$/.test(text))
     return Number(text) < FIRST_REAL_TIME_SIGNAL ? (getSignalName(Number(text)) ?? text) : text;
   return text.toUpperCase().replace(/^(SIG)?/, 'SIG');
+}
+
+/** Returns undefined if the relay has written all of the container's output. */
+function findLostOutput(relayEnd: ProcessEnd): Limitation | undefined {
+  if (relayEnd.kind === 'signalled') return describeLostOutput(constants.errno.EIO);
+  if (relayEnd.kind === 'vanished' || relayEnd.exitCode === 0) return undefined;
+  return describeLostOutput(relayEnd.exitCode);
 }
 
 function lost(reason: string): ProcessEnd {

@@ -6,10 +6,14 @@
 # CHECKPOINT is the directory for the files that checkpoint.ts describes. INPUT is "none", "stream", or a terminal size
 # such as "h=24&w=80". PRELUDE is a program that writes a line to descriptor 5 when the container may start, and then
 # reads the container's stdout on 0 and stderr on 4.
+#
+# Once the container has started, the exit code is 0, or the errno of the first write that has lost output. With
+# IS_OUTPUT_LOG in the environment, such a loss is no error.
 use strict;
 
 my ($socket, $id, $checkpoint, $input, @prelude) = @ARGV;
 my $has_terminal = $input =~ /=/;
+my ($EIO, $errno) = (5, 0);
 my @outputs = (undef, \*STDOUT, \*STDERR);
 # Docker's default, Ctrl-P Ctrl-Q, would hold back a key that shells use.
 my $DETACH_KEYS = 'ctrl-%5E,ctrl-%40,ctrl-_,ctrl-%40';
@@ -34,7 +38,8 @@ while (1) {
   last unless reattach();
 }
 close $_ for @outputs[1, 2];
-waitpid $prelude, 0 if $prelude;
+$errno = $EIO if $prelude and waitpid $prelude, 0 and $?;
+exit($ENV{IS_OUTPUT_LOG} ? 0 : $errno);
 
 sub start {
   my ($status, $reason) = request('POST', 'start');
@@ -161,7 +166,8 @@ sub copy {
 # Drops output that a full disk rejects, so that the container is not blocked.
 sub write_all {
   my ($to, $bytes) = @_;
-  while (length $bytes) { substr $bytes, 0, syswrite($to, $bytes) || return, '' }
+  while (length $bytes) { substr $bytes, 0, syswrite($to, $bytes) || last, '' }
+  $errno ||= $! + 0 if length $bytes and grep { $_ == $to } @outputs[1, 2];
 }
 
 sub write_checkpoint {
