@@ -4,11 +4,10 @@ import { createHash } from 'node:crypto';
 import {
   existsSync,
   mkdirSync,
-  mkdtempSync,
+  mkdtempDisposableSync,
   readdirSync,
   readFileSync,
   renameSync,
-  rmSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
@@ -53,16 +52,12 @@ export async function ensureJar({
     });
   stderr.write('mesozoo: building the Spark plug-in (only once)\n');
   mkdirSync(cache, { recursive: true });
-  const build = mkdtempSync(join(cache, 'spark-build-'));
-  try {
-    const [jar, classes] = [join(build, 'plugin.jar'), join(build, 'classes')];
-    writeFileSync(jar, await fetchArtifact(natsClient, env));
-    const options = ['--release', '11', '-proc:none', '-cp', `${jar}:${sparkHome}/jars/*`];
-    await run('javac', ...options, '-d', classes, ...sources);
-    await run('jar', 'uf', jar, '-C', classes, '.', '-C', join(pluginDirectory, 'resources'), '.');
-    renameSync(jar, path);
-    return path;
-  } finally {
-    rmSync(build, { recursive: true, force: true });
-  }
+  using build = mkdtempDisposableSync(join(cache, 'spark-build-'));
+  const [jar, classes] = [join(build.path, 'plugin.jar'), join(build.path, 'classes')];
+  writeFileSync(jar, await fetchArtifact(natsClient, env));
+  const options = ['--release', '11', '-proc:none', '-cp', `${jar}:${sparkHome}/jars/*`];
+  await run('javac', ...options, '-d', classes, ...sources);
+  await run('jar', 'uf', jar, '-C', classes, '.', '-C', join(pluginDirectory, 'resources'), '.');
+  renameSync(jar, path);
+  return path;
 }

@@ -1,6 +1,6 @@
 /** Emits the library's declarations, with copies of those that they import from other packages. */
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { promisify } from 'node:util';
@@ -24,14 +24,10 @@ const COMMENT_OR_IMPORT = /^\s*\/\*[\s\S]*?\*\/|\b(from |import ?\(?)['"]([^'"\n
 
 /** Writes `client.d.cts`, `framework.d.cts` and `types/` into `directory`. */
 export async function writeDeclarations(directory: string): Promise<void> {
-  const emitted = mkdtempSync(join(tmpdir(), 'mesozoo-types-'));
-  try {
-    const args = [COMPILER, ...COMPILER_OPTIONS, '--outDir', emitted, ...Object.values(ENTRIES)];
-    await promisify(execFile)(process.execPath, args, { cwd: root });
-    copyReachable(emitted, join(directory, 'types'));
-  } finally {
-    rmSync(emitted, { recursive: true, force: true });
-  }
+  using emitted = mkdtempDisposableSync(join(tmpdir(), 'mesozoo-types-'));
+  const args = [COMPILER, ...COMPILER_OPTIONS, '--outDir', emitted.path, ...Object.values(ENTRIES)];
+  await promisify(execFile)(process.execPath, args, { cwd: root });
+  copyReachable(emitted.path, join(directory, 'types'));
   writeFileSync(join(directory, 'types/package.json'), '{ "type": "commonjs" }\n');
   for (const [name, source] of Object.entries(ENTRIES))
     writeFileSync(

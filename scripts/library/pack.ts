@@ -3,10 +3,9 @@ import {
   copyFileSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
+  mkdtempDisposableSync,
   readdirSync,
   readFileSync,
-  rmSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -36,32 +35,28 @@ const manifest = {
 
 /** Writes `mesozoo-client-VERSION.tgz` into `destination`, and resolves with its absolute path. */
 export async function packClient(destination: string): Promise<string> {
-  const work = mkdtempSync(join(tmpdir(), 'mesozoo-pack-'));
-  try {
-    const chunks = await compileLibrary();
-    for (const { fileName, code } of chunks) writeFileSync(join(work, fileName), code);
-    await writeDeclarations(work);
-    writeFileSync(join(work, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
-    const modules = chunks.flatMap(({ moduleIds }) => moduleIds);
-    writeFileSync(join(work, 'THIRD-PARTY-LICENSES'), collectLicenses(modules));
-    copyFileSync(join(root, 'LICENSE'), join(work, 'LICENSE'));
-    copyFileSync(join(import.meta.dirname, 'README.md'), join(work, 'README.md'));
-    mkdirSync(destination, { recursive: true });
-    const file = resolve(destination, `${manifest.name}-${manifest.version}.tgz`);
-    // Without times, the same sources give the digest that a user's lock file has recorded.
-    const options = {
-      file,
-      cwd: work,
-      prefix: 'package',
-      gzip: true,
-      portable: true,
-      noMtime: true,
-    };
-    await create(options, readdirSync(work));
-    return file;
-  } finally {
-    rmSync(work, { recursive: true, force: true });
-  }
+  using work = mkdtempDisposableSync(join(tmpdir(), 'mesozoo-pack-'));
+  const chunks = await compileLibrary();
+  for (const { fileName, code } of chunks) writeFileSync(join(work.path, fileName), code);
+  await writeDeclarations(work.path);
+  writeFileSync(join(work.path, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
+  const modules = chunks.flatMap(({ moduleIds }) => moduleIds);
+  writeFileSync(join(work.path, 'THIRD-PARTY-LICENSES'), collectLicenses(modules));
+  copyFileSync(join(root, 'LICENSE'), join(work.path, 'LICENSE'));
+  copyFileSync(join(import.meta.dirname, 'README.md'), join(work.path, 'README.md'));
+  mkdirSync(destination, { recursive: true });
+  const file = resolve(destination, `${manifest.name}-${manifest.version}.tgz`);
+  // Without times, the same sources give the digest that a user's lock file has recorded.
+  const options = {
+    file,
+    cwd: work.path,
+    prefix: 'package',
+    gzip: true,
+    portable: true,
+    noMtime: true,
+  };
+  await create(options, readdirSync(work.path));
+  return file;
 }
 
 /** Returns the license texts of the packages to which the modules belong. */
