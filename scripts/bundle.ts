@@ -246,7 +246,7 @@ function removeOutdated(directory: string): void {
   for (const name of readdirSync(directory)) {
     const path = join(directory, name);
     const changedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
-    if (Date.now() - changedMs > RETENTION_MS) rmSync(path, { force: true });
+    if (Date.now() - changedMs > RETENTION_MS) rmSync(path, { recursive: true, force: true });
   }
 }
 

@@ -48,7 +48,19 @@ function runProgram(source) {
     return;
   }
   mapStackTraces(file);
+  if (require('node:worker_threads').isMainThread) enableProgramCache(source);
   require(file);
+  // Otherwise Node keeps the code in memory, and saves it only at an orderly exit.
+  require('node:module').flushCompileCache();
+}
+
+/** Uses Node's cache, because code-cache.cjs saves after a run, when a server has changed V8's flags. */
+function enableProgramCache(source) {
+  const directory = join(cache, toDirectoryName(relative(root, source)), 'compiled');
+  // No other account may be able to put code there.
+  const umask = process.umask(0o022);
+  require('node:module').enableCompileCache(directory);
+  process.umask(umask);
 }
 
 /** Returns the exports of one of the library's entry points, such as `cli/client.ts`. */

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import {
   copyFileSync,
   cpSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -90,6 +91,21 @@ test('a command uses its own code cache, until one of its own sources changes', 
   expect(run(`${home}/cli/slurm/bin/sprio`)).toBe('sources');
   utimesSync(join(home, 'squeue.ts'), 1, 1);
   expect(run(`${home}/cli/slurm/bin/squeue`)).toBe('sources');
+});
+
+test('a server saves its compiled code before it ends, where only its account can write', () => {
+  const home = createClone();
+  const bundle = join(home, 'node_modules/.cache/mesozoo/server');
+  cpSync(join(home, BUNDLE), bundle, { recursive: true });
+  const program = 'console.log(process.umask(0)); setImmediate(() => process.kill(process.pid, 9))';
+  writeFileSync(join(bundle, 'main.cjs'), program);
+  const server = `${process.execPath} ${home}/cli/launcher/run-server.cjs ${home}/server.ts`;
+  expect(run('sh', '-c', `umask 0; ${server}; true`)).toBe('0');
+  const saved = globSync('compiled/**', { cwd: bundle }).map((path) =>
+    statSync(join(bundle, path)),
+  );
+  expect(saved.filter((each) => each.isFile())).toHaveLength(1);
+  expect(saved.filter(({ mode }) => mode & 0o022)).toEqual([]);
 });
 
 test.each(['mesozoo.mjs', 'run-cli.cjs', 'run-server.cjs'])('%s refuses an older Node', (file) => {

@@ -15,6 +15,7 @@ import { ClusterObserver, type ObservedState } from './observer.ts';
 import { formatAgents, formatCoords, formatMasters } from './status-text.ts';
 
 const POLL_MS = 60;
+const POLL_MS_MAX = 1000;
 /** If the startup takes longer than this, the monitor reports what it is waiting for. */
 const SLOW_START_MS = 10_000;
 /** A new cluster has no quorum to lose, and its first start also builds the servers' bundles. */
@@ -83,7 +84,7 @@ export class ClusterMonitor {
         if (message !== diagnosis) reporter.progress(message);
         diagnosis = message;
       }
-      await pause(POLL_MS);
+      await pauseSince(startedMs);
     }
   }
 
@@ -93,6 +94,7 @@ export class ClusterMonitor {
    */
   async recordInitializedCoords(onWriteError: (error: unknown) => void): Promise<void> {
     const { cluster, stopping } = this.deps;
+    const startedMs = performance.now();
     while (!stopping.aborted) {
       try {
         cluster.markInitialized(this.observer.seenCoords);
@@ -100,7 +102,7 @@ export class ClusterMonitor {
         onWriteError(error);
       }
       if (cluster.areAllCoordsInitialized) return;
-      await pause(POLL_MS);
+      await pauseSince(startedMs);
       await this.observe();
     }
   }
@@ -142,4 +144,12 @@ export class ClusterMonitor {
     const agents = state.agents.filter(({ agentId }) => this.deps.isLocalAgent(agentId));
     return { ...state, agents };
   }
+}
+
+/**
+ * Pauses for a twentieth of the time that a wait has taken. Every coord answers each poll, so a fixed
+ * rate would add most work to the starts that already lack cpu time.
+ */
+function pauseSince(startedMs: number): Promise<void> {
+  return pause(Math.min(Math.max((performance.now() - startedMs) / 20, POLL_MS), POLL_MS_MAX));
 }
