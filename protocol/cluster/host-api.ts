@@ -37,7 +37,8 @@ export type HostProcesses = z.output<typeof hostProcesses>;
 
 export const hostEndpoints = {
   'host.invite': defineEndpoint({
-    description: 'Creates a join token for one host, valid for an hour.',
+    description:
+      'Creates a join token for one host, valid for an hour. While the first request is still packing the files for the new host, it fails after 90 s with UNAVAILABLE and `missing: "package"`: repeat it.',
     request: z.strictObject({
       coord: z.boolean().default(false).describe('The new host also runs a coord'),
       master: z.boolean().default(false).describe('The new host also runs a master'),

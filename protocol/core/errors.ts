@@ -346,8 +346,8 @@ const FIELD_CHARACTERS_MAX = 200;
 export interface ErrorDetails {
   /** The path of the request's field whose value was refused, such as `resources.cpus`. */
   readonly field?: string | undefined;
-  /** With UNAVAILABLE: the kind of process that is not running. */
-  readonly missing?: 'supervisor' | undefined;
+  /** With UNAVAILABLE: the process that is not running, or the package that is not built yet. */
+  readonly missing?: 'supervisor' | 'package' | undefined;
 }
 
 /** The wire format of an error: `{"error": {...}}`. */
@@ -390,7 +390,7 @@ export class MesozooError extends Error {
       typeof message === 'string' ? message : undefined,
       {
         field: typeof field === 'string' ? field : undefined,
-        missing: missing === 'supervisor' ? missing : undefined,
+        missing: missing === 'supervisor' || missing === 'package' ? missing : undefined,
       },
     );
   }

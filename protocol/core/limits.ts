@@ -463,6 +463,8 @@ export const limits = {
   joinTokenMs: 60 * 60 * 1000,
   /** The first `invite` is slow, because it builds the package that the new host will install. */
   inviteDeadlineMs: 120_000,
+  /** If that takes longer than this, the supervisor replies that the request must be repeated. */
+  invitePackingWaitMs: 90_000,
   inspectLeaseMs: 10_000,
   /** Concurrent inspection leases of one process. All are scanned whenever one begins or ends. */
   inspectLeases: 512,

@@ -147,10 +147,10 @@ export class HostController {
     for (const watch of this.watches) watch.stop();
   }
 
-  invite(request: HostRequest<'invite'>): Promise<HostReplies['invite']> {
+  invite(request: HostRequest<'invite'>, timeout: AbortSignal): Promise<HostReplies['invite']> {
     const invited = this.lastInvite.then(async () => {
       const local = await this.ensureRegistered(request.address);
-      return this.joinService.invite(request, local, local.address);
+      return this.joinService.invite(request, local, local.address, timeout);
     });
     this.lastInvite = invited.catch(() => undefined);
     return invited;

@@ -5,6 +5,7 @@ import { publishReply } from '#actors/shared/replies.ts';
 import type { HostReplies, HostRequest, HostRequestName } from '#protocol/cluster/host-api.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import { createSubjects, queues } from '#protocol/nats/subjects.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { Reporter } from '../core/reporter.ts';
@@ -45,10 +46,14 @@ async function handleRequest(deps: HostRequestDeps, { payload, reply }: Delivery
       HostRequest<'trust'> & { omitsAgents?: true };
   };
   if (reply === undefined || isForAnotherHost(deps.enrollment(), request.address)) return;
+  // Counted from here, like the master's deadline.
+  const timeout = AbortSignal.timeout(limits.invitePackingWaitMs);
   try {
     const server = name === 'invite' ? await deps.prepareServer() : undefined;
     const isAlone = name === 'list' && !deps.hasController();
-    const result = isAlone ? EMPTY_HOST_LIST : await (await deps.loadController())[name](request);
+    const result = isAlone
+      ? EMPTY_HOST_LIST
+      : await (await deps.loadController())[name](request, timeout);
     const warning = server && describeMultiHostRisk(server);
     publishReply(transport, reply, encode({ ...result, ...(warning && { warning }) }, 'msgpack'));
   } catch (thrown) {

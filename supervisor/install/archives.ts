@@ -2,24 +2,30 @@
  * Builds and caches the archives that a joining host downloads: the `npm pack` package, Node, and
  * koffi's native library. Each file is named by its digest.
  */
-import { type ExecFileException, execFile } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { mkdir, mkdtemp, rename, rm, symlink, utimes, writeFile } from 'node:fs/promises';
+import { once } from 'node:events';
+import {
+  createReadStream,
+  existsSync,
+  mkdtempDisposableSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+} from 'node:fs';
+import { mkdir, rename, symlink, utimes, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
-import { MesozooError } from '#protocol/core/errors.ts';
+import { ignoreCodes, MesozooError } from '#protocol/core/errors.ts';
 import { readCommit } from '#runtime/process/commit.ts';
 import { isPackage } from '#runtime/process/version.ts';
 import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const run = promisify(execFile);
-const PACK_MS = 300_000;
 const LOCK_RETRY_MS = 250;
 
 export interface Archive {
@@ -50,7 +56,7 @@ export function getArchivesDirectory(fallback: string): string {
 }
 
 /**
- * Builds the archives that are not cached yet, which takes a few seconds. Rejects with
+ * Builds the archives that are not cached yet, which takes minutes on a busy host. Rejects with
  * MISSING_PROGRAM if `npm pack` fails.
  */
 export async function buildArchives(directory: string): Promise<Archives> {
@@ -64,14 +70,10 @@ export async function buildArchives(directory: string): Promise<Archives> {
 
 /** Two runs of `npm pack` would delete each other's dist/, also from different containers. */
 async function waitForLock(directory: string): Promise<() => void> {
-  const deadlineMs = performance.now() + PACK_MS;
   for (;;) {
-    try {
-      return await lockDataDirectory(directory);
-    } catch (error) {
-      if (!(error instanceof MesozooError) || performance.now() > deadlineMs) throw error;
-      await pause(LOCK_RETRY_MS);
-    }
+    const unlock = await lockDataDirectory(directory).catch(ignoreCodes('WRONG_DATA_DIRECTORY'));
+    if (unlock !== undefined) return unlock;
+    await pause(LOCK_RETRY_MS);
   }
 }
 
@@ -85,15 +87,11 @@ async function buildMissing(directory: string): Promise<Archives> {
     .map((name) => join(root, name));
   // A package records its commit, which can change while no file does.
   const packageKind = `package-${readCommit(root) ?? 'unknown'}`;
-  const [packed, node, library] = await Promise.all([
-    getCachedArchive(directory, packageKind, sources, packInstallation),
-    linked('node', { 'node/bin/node': process.execPath }),
-    addon && linked('addon', addon),
-  ]);
+  // In turn, so that no build outlasts the lock if another one fails.
   return {
-    package: packed,
-    node,
-    addon: library,
+    package: await getCachedArchive(directory, packageKind, sources, packInstallation),
+    node: await linked('node', { 'node/bin/node': process.execPath }),
+    addon: addon && (await linked('addon', addon)),
     addonVersion: manifest.optionalDependencies.koffi,
   };
 }
@@ -124,16 +122,18 @@ async function getCachedArchive(
   const digestFile = join(directory, `${kind}-${fingerprintFiles(sources)}`);
   let digest = existsSync(digestFile) ? readFileSync(digestFile, 'utf8') : '';
   if (digest === '' || !existsSync(join(directory, digest))) {
-    const work = await mkdtemp(join(directory, 'work-'));
+    using work = mkdtempDisposableSync(join(directory, 'work-'));
+    // A supervisor that stops does not wait for the build.
+    process.once('exit', work.remove);
     try {
-      const built = await build(work);
+      const built = await build(work.path);
       const hash = createHash('sha256');
       await pipeline(createReadStream(built), hash);
       digest = hash.digest('hex');
       await rename(built, join(directory, digest));
       await writeFile(digestFile, digest);
     } finally {
-      await rm(work, { recursive: true, force: true });
+      process.off('exit', work.remove);
     }
   }
   // Unused files are evicted by their modification time.
@@ -164,29 +164,22 @@ export function packInstallation(work: string, source = root): Promise<string> {
   return (existsSync(join(source, 'package-lock.json')) ? npmPack : repackInstalled)(work, source);
 }
 
-/** Rejects with MISSING_PROGRAM. */
-export async function npmPack(work: string, source: string, timeoutMs = PACK_MS): Promise<string> {
-  const args = ['pack', '--ignore-scripts=false', '--loglevel=error', '--pack-destination', work];
-  try {
-    await run('npm', args, { cwd: source, timeout: timeoutMs });
-  } catch (cause) {
-    const { killed, message } = cause as ExecFileException;
-    let reason = killed
-      ? `it has not finished within ${timeoutMs / 1000} s; try again when the host is less busy`
-      : message.trim().slice(-1000);
-    // npm skips this script after a failure. It undoes what `prepack` has changed in the clone.
-    await run('npm', ['run', '--if-present', 'postpack'], { cwd: source, timeout: PACK_MS }).catch(
-      () => {
-        reason += '; "npm run postpack" has failed too';
-      },
-    );
-    throw new MesozooError(
-      'MISSING_PROGRAM',
-      `cannot build the package: "npm pack" failed in ${source} (${reason})`,
-      { cause },
-    );
-  }
-  return join(work, readdirSync(work)[0]!);
+/** `work` must be empty, and is removed after a failure. Rejects with MISSING_PROGRAM. */
+async function npmPack(work: string, source: string): Promise<string> {
+  // Without --norc, bash takes a socket on stdin for a remote login. Detached, so that Ctrl-C leaves
+  // the script to clean up.
+  const child = spawn('bash', ['--norc', join(import.meta.dirname, 'pack.sh'), work], {
+    cwd: source,
+    detached: true,
+    stdio: ['pipe', 'ignore', 'pipe'],
+  });
+  const [stderr, [status]] = await Promise.all([text(child.stderr), once(child, 'exit')]);
+  if (status === 0) return join(work, readdirSync(work)[0]!);
+  const reason = stderr.trim().slice(-1000) || `exit status ${status}`;
+  throw new MesozooError(
+    'MISSING_PROGRAM',
+    `cannot build the package: "npm pack" failed in ${source} (${reason})`,
+  );
 }
 
 /**

@@ -5,6 +5,8 @@
 import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
+import { awaitAbortable, isAbortOf } from '#actors/client/abort.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { type Archives, buildArchives, getArchivesDirectory } from './archives.ts';
 import { type Invitation, renderInstaller, renderJoinCommand, sha256Hex } from './join-command.ts';
 import { createMultiplexer, type Downloads } from './multiplexer.ts';
@@ -36,22 +38,37 @@ export class InstallFiles {
   }
 
   /**
-   * Returns the join command. The first call builds the archives, which takes a few seconds.
-   * Rejects with MISSING_PROGRAM or BAD_ARGUMENT.
+   * Returns the join command. The first call builds the archives. Rejects with MISSING_PROGRAM or
+   * BAD_ARGUMENT, and with UNAVAILABLE if `timeout` aborts first: the build then goes on.
    */
-  async createJoinCommand(invitation: Invitation): Promise<string> {
+  async createJoinCommand(invitation: Invitation, timeout?: AbortSignal): Promise<string> {
     for (const directory of [this.installers, this.archives])
       mkdirSync(directory, { recursive: true, mode: 0o700 });
-    this.pendingArchives ??= this.build(this.archives).finally(() => {
-      this.pendingArchives = undefined;
-    });
-    const installer = renderInstaller(invitation, await this.pendingArchives);
+    const installer = renderInstaller(invitation, await this.waitForArchives(timeout));
     const digest = sha256Hex(installer);
     const command = renderJoinCommand(invitation, digest);
     writeFileSync(join(this.installers, digest), installer);
     removeExpired(this.installers, INSTALLER_RETENTION_MS);
     removeExpired(this.archives, ARCHIVE_RETENTION_MS);
     return command;
+  }
+
+  private async waitForArchives(timeout: AbortSignal | undefined): Promise<Archives> {
+    try {
+      return await awaitAbortable(timeout, (resolve, reject) => {
+        this.pendingArchives ??= this.build(this.archives).finally(() => {
+          this.pendingArchives = undefined;
+        });
+        this.pendingArchives.then(resolve, reject);
+      });
+    } catch (error) {
+      if (!isAbortOf(timeout, error)) throw error;
+      throw new MesozooError(
+        'UNAVAILABLE',
+        'the inviting host is still packing the files for the new host: repeat the request',
+        { missing: 'package' },
+      );
+    }
   }
 
   /** Returns a server that serves the downloads and hands TLS connections to `secure`. */

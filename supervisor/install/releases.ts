@@ -6,6 +6,7 @@ import {
   cp,
   mkdir,
   mkdtemp,
+  mkdtempDisposable,
   readFile,
   rename,
   rm,
@@ -36,18 +37,16 @@ const run = promisify(execFile);
 
 /** Reads a package, or packs a clone or an installation. Rejects with BAD_ARGUMENT. */
 export async function readPackage(path: string): Promise<Buffer> {
-  const work = await mkdtemp(join(tmpdir(), 'mesozoo-upgrade-'));
+  await using work = await mkdtempDisposable(join(tmpdir(), 'mesozoo-upgrade-'));
   try {
     if (!(await stat(path)).isDirectory()) return await readFile(path);
     await stat(join(path, CLI_FILE));
-    return await readFile(await packInstallation(work, realpathSync(path)));
+    return await readFile(await packInstallation(work.path, realpathSync(path)));
   } catch (cause) {
     throw new MesozooError(
       'BAD_ARGUMENT',
       `${path} is not a package, clone or installation of mesozoo (${(cause as Error).message})`,
     );
-  } finally {
-    await rm(work, { recursive: true, force: true });
   }
 }
 

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { HostView } from '#protocol/cluster/host-api.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { FakeCluster } from '../../testing/fake-cluster.ts';
 import { findHostWarnings } from './host.ts';
 
@@ -47,6 +48,27 @@ test.each([
     expect(stderr.includes('will revoke this join token')).toBe(isDoomed);
   },
 );
+
+test('host invite says that the host is packing, and waits for as long as it does', async () => {
+  const cluster = new FakeCluster({ skipsWaits: true });
+  const { clock } = cluster.connection('mz').ports;
+  const packing = new MesozooError('UNAVAILABLE', 'still packing', { missing: 'package' });
+  let requests = 0;
+  cluster.replies['host.list'] = () => ({ hosts: [], invitations: 0 });
+  cluster.replies['host.invite'] = async () => {
+    await new Promise<void>((resolve) => clock.after(90_000, resolve));
+    if (++requests < 20) throw MesozooError.fromBody(packing.toBody());
+    return { command: 'join', token: 'token', expiresAtMs: 1 };
+  };
+  const { stdout, stderr } = await cluster.run('host', 'invite');
+  expect(stdout).toBe('join\n');
+  expect(stderr).toMatch(/^Packing mesozoo .*\nRun this command .*\n$/);
+
+  cluster.replies['host.invite'] = () => {
+    throw new MesozooError('UNAVAILABLE', 'no supervisor runs', { missing: 'supervisor' });
+  };
+  expect((await cluster.run('host', 'invite')).stderr).toMatch(/^mesozoo: no supervisor runs/);
+});
 
 test('host ls counts no observer as a vote', async () => {
   const cluster = new FakeCluster();

@@ -20,6 +20,7 @@ import { formatTable } from '../../format/table.ts';
 
 const ROTATION_POLL_MS = 300;
 const ROTATION_POLLS_MAX = 100;
+const PACKING_NOTICE_MS = 2_000;
 
 const TRUST_PRICE = `Root on a host that is trusted with its accounts, and the account that runs mesozoo there, can act as any ordinary user
 on all hosts. Operators, users with "docker", system accounts and the cluster's own account get no login there.`;
@@ -68,17 +69,13 @@ Examples:
     );
   invite.action((options: CallRequest<'host.invite'> & { readonly host?: string }) =>
     runWithCluster(deps, invite, async (context) => {
-      const { connection } = context;
       const { coord, master, address, host, trustAccounts } = options;
       if (host !== undefined) return changeTrust(context, host, trustAccounts);
       if (trustAccounts === false)
         throw new MesozooError('BAD_ARGUMENT', '--no-trust-accounts needs --host NAME');
       await waitForRunningRotation(context);
-      const reply = await connection.call(
-        'host.invite',
-        { coord, master, address, ...(trustAccounts && { trustAccounts }) },
-        { deadlineMs: limits.inviteDeadlineMs + 1_000, isLongRunning: true },
-      );
+      const request = { coord, master, address, ...(trustAccounts && { trustAccounts }) };
+      const reply = await requestInvitation(context, request);
       if (trustAccounts)
         context.report(
           coord || master
@@ -94,6 +91,28 @@ Examples:
       return exitCodes.ok;
     }),
   );
+}
+
+/** Waits for as long as the inviting host says that it is packing. */
+async function requestInvitation(context: Context, request: CallRequest<'host.invite'>) {
+  const { connection } = context;
+  const options = { deadlineMs: limits.inviteDeadlineMs + 1_000, isLongRunning: true };
+  const notice = connection.ports.clock.after(PACKING_NOTICE_MS, () =>
+    context.report(
+      'Packing mesozoo and Node for the new host. The first time, this can take minutes.',
+    ),
+  );
+  try {
+    for (;;) {
+      try {
+        return await connection.call('host.invite', request, options);
+      } catch (error) {
+        if (!(error instanceof MesozooError) || error.missing !== 'package') throw error;
+      }
+    }
+  } finally {
+    notice.cancel();
+  }
 }
 
 /**

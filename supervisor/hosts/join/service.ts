@@ -136,18 +136,17 @@ export class JoinService {
     { coord, master, trustAccounts }: HostRequest<'invite'>,
     localServer: Server,
     host: string,
+    timeout: AbortSignal,
   ): Promise<HostReplies['invite']> {
     const { store, applyRegistry } = this.deps;
     const before = await store.read();
     const secret = randomBytes(16).toString('base64url');
     const port = getHostPorts(localServer).join;
     const token = formatJoinToken({ secret, key: fingerprintServer(localServer), host, port });
-    const command = await this.files.createJoinCommand({
-      host,
-      port,
-      token,
-      invitationId: hashInvitationSecret(secret),
-    });
+    const command = await this.files.createJoinCommand(
+      { host, port, token, invitationId: hashInvitationSecret(secret) },
+      timeout,
+    );
     const nowMs = await store.readClusterTimeMs();
     const expiresAtMs = nowMs + limits.joinTokenMs;
     const invitation = {
