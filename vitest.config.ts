@@ -1,7 +1,6 @@
 import { defineConfig } from 'vitest/config';
 import { disableFastApiCalls } from './runtime/process/v8-flags.ts';
 import { WORKER_FLAGS } from './simulation/core/worker-flags.ts';
-import { LongestFirstSequencer } from './tests/support/sequencer.ts';
 
 // For Vitest's own process, which loads this file.
 disableFastApiCalls();
@@ -30,15 +29,21 @@ const isolatedSlow = [
 const isolatedIntegration = [
   `{actors,runtime/agent,runtime/proxy,runtime/storage,supervisor}/${integration}`,
 ];
-/** `npm test -- system` gives the slow tier only idle cpu time, so it may wait for all other tiers. */
-const slowTimeouts = { testTimeout: 3_600_000, hookTimeout: 3_600_000 };
+/** These use tests/cluster/shared-cluster.ts, whose cluster lasts as long as their process. */
+const sharedCluster = [
+  'tests/cluster/{attach,exec,reruns,schedules}.system.test.ts',
+  'tests/client/results.system.test.ts',
+  'tests/mesos/agent/real.system.test.ts',
+];
+/** The long form of a campaign computes for many minutes. */
+const slowTimeouts = { testTimeout: 1_800_000, hookTimeout: 1_800_000 };
 
 /** A test file's name selects its tier. CONTRIBUTING.md says which tests belong in each. */
 export default defineConfig({
   test: {
     // Commands print local times, so tests fix the time zone. Test clients connect without
-    // credentials, except in the tests of guides and logins. Many clusters run side by side, and with
-    // a raised priority they would starve the tests. A downloaded nats-server would replace the one of
+    // credentials, except in the tests of guides and logins. With a raised priority, a cluster
+    // would starve the tests. A downloaded nats-server would replace the one of
     // all later tests, so the mirror has a port that `fetch` refuses. Python's packages are installed
     // without bytecode, and a host that forbids writing it would compile them at every start.
     env: {
@@ -49,12 +54,11 @@ export default defineConfig({
       PYTHONDONTWRITEBYTECODE: '',
     },
     execArgv: WORKER_FLAGS,
-    setupFiles: ['tests/support/property-seed.ts'],
+    setupFiles: ['tests/support/file-times.ts', 'tests/support/property-seed.ts'],
     // These timeouts catch hangs. They are generous, so that a slow host does not fail a test.
     expect: { poll: { timeout: 30_000 } },
     testTimeout: 60_000,
     hookTimeout: 60_000,
-    sequence: { sequencer: LongestFirstSequencer },
     projects: [
       {
         extends: true,
@@ -101,7 +105,19 @@ export default defineConfig({
           experimental: nativeImports,
         },
       },
-      { extends: true, test: { name: 'system', include: [system], exclude, setupFiles } },
+      {
+        extends: true,
+        test: {
+          name: 'system',
+          include: [system],
+          exclude: [...exclude, ...sharedCluster],
+          setupFiles,
+        },
+      },
+      {
+        extends: true,
+        test: { name: 'system-shared', include: sharedCluster, setupFiles, ...sharedProcess },
+      },
       {
         extends: true,
         test: {
@@ -119,7 +135,7 @@ export default defineConfig({
       {
         extends: true,
         test: {
-          name: 'workloads',
+          name: 'workload',
           include: [workload],
           exclude,
           setupFiles,

@@ -1,16 +1,15 @@
 /** Runs the steps of scripts/test.mjs as child processes and adds up their results. */
 import { spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { constants, cpus, setPriority, tmpdir } from 'node:os';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { compileCache, root } from '../cli/launcher/install.mjs';
+import { readCpuSeconds, readHostCpuSeconds } from './cpu-time.mjs';
 import { killLeftoverProcesses, runMarker } from './leftover-processes.mjs';
 
-const SLOWEST_FILES_SHOWN = 10;
+/** The summary omits the files that take less, which are most of the quick tier. */
+const FILE_SHOWN_MIN_SECONDS = 1;
 const [FAILURE_START_CHARACTERS, FAILURE_END_CHARACTERS] = [400, 1_000];
-const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
-/** The running steps that have a session of their own. */
-const sessionLeaders = new Set();
 
 const environment = {
   ...process.env,
@@ -26,8 +25,10 @@ export class TestRun {
   #totals = { passed: 0, failed: 0, skipped: 0 };
   /** Repeated at the end, because the output before it has thousands of lines. */
   #failures = [];
-  #files = [];
+  #fileTimesPath = join(this.#reports, 'file-times.jsonl');
   #stages = [];
+  /** The cpu time of the steps that have ended. */
+  #stepsCpuSeconds = readCpuSeconds('self').children;
   /** Says which tests were skipped, and how to run them. */
   #skips = [];
   #maySkip;
@@ -35,7 +36,11 @@ export class TestRun {
 
   /** Without `maySkip`, a skipped test fails the run. `isLong` selects the long form of each test. */
   constructor({ maySkip, isLong }) {
-    this.#environment = { ...environment, ...(isLong && { MESOZOO_TEST_LONG: '1' }) };
+    this.#environment = {
+      ...environment,
+      TEST_FILE_TIMES: this.#fileTimesPath,
+      ...(isLong && { MESOZOO_TEST_LONG: '1' }),
+    };
     this.#maySkip = maySkip;
   }
 
@@ -49,7 +54,7 @@ export class TestRun {
    * one skipped test. `command` is what the user has typed.
    */
   async installPrerequisites(files, { maySudo, command }) {
-    const path = join(this.#reports, 'prerequisites.json');
+    const path = join(this.#reports, `${this.#stages.length}.json`);
     const options = [`--report=${path}`, ...(maySudo ? ['--install'] : [])];
     const script = 'tests/prerequisites/main.ts';
     await this.step('set-up: prerequisites', 'node', script, ...options, ...files);
@@ -66,21 +71,20 @@ export class TestRun {
     return files.filter((file) => !skipped.some((each) => each.file === file));
   }
 
-  /** Runs Vitest and counts its tests. With `sessionNice` it gets a session of that priority. */
-  async vitest(title, args, { sessionNice } = {}) {
-    const path = join(this.#reports, `${title.replace(/\W+/g, '-')}.json`);
+  /** Runs Vitest and counts its tests. */
+  async vitest(title, args) {
+    const path = join(this.#reports, `${this.#stages.length}.json`);
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${path}`];
     const command = ['vitest', 'run', ...args, ...reporters];
-    const succeeded = await this.#spawn(title, command, sessionNice);
+    const succeeded = await this.#spawn(title, command);
     const report = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : {};
     this.#totals.passed += report.numPassedTests ?? 0;
     this.#totals.skipped += report.numPendingTests ?? 0;
     // A file that fails to load has no tests to count, but must fail the run.
     this.#totals.failed += Math.max(report.numFailedTests ?? 0, succeeded ? 0 : 1);
     for (const result of report.testResults ?? []) {
-      const { name, status: fileStatus, startTime, endTime, message, assertionResults } = result;
+      const { name, status: fileStatus, message, assertionResults } = result;
       const file = relative(root, name);
-      this.#files.push({ file, seconds: (endTime - startTime) / 1000 });
       if (message) this.#failures.push(`  ${file}\n    ${abbreviate(message)}`);
       for (const { status, fullName, failureMessages } of assertionResults) {
         if (status === 'failed')
@@ -92,15 +96,10 @@ export class TestRun {
     }
   }
 
-  /** Lists in the summary the test files that only the long form runs. */
-  noteLongOnly(files) {
-    if (files.length === 0) return;
-    this.#skips.push('Not run; name their paths, or use "npm test -- long":');
-    this.#skips.push(...files.map((file) => `  ${file}`));
-  }
-
   /** Prints the summary, whose last line is "N passed, N failed". Resolves with the exit code. */
   async finish() {
+    this.#printFiles();
+    this.#printStages();
     rmSync(this.#reports, { recursive: true, force: true });
     const totals = this.#totals;
     if (!this.#maySkip && totals.skipped > 0) {
@@ -113,11 +112,6 @@ export class TestRun {
       this.#failures.push('FAILED: tests left these processes running. They are killed now.');
       this.#failures.push(...leftovers.map((commandLine) => `  ${commandLine.slice(0, 300)}`));
     }
-    console.log('\nSlowest test files:');
-    const slowest = this.#files.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES_SHOWN);
-    for (const { file, seconds } of slowest)
-      console.log(`${seconds.toFixed(1).padStart(7)} s  ${file}`);
-    this.#printStages();
     for (const line of [...this.#skips, ...this.#failures]) console.log(line);
     console.log(
       `\nAll steps took ${((Date.now() - this.#startedMs) / 60_000).toFixed(1)} minutes.`,
@@ -127,27 +121,35 @@ export class TestRun {
     return totals.failed === 0 && totals.passed > 0 ? 0 : 1;
   }
 
-  #printStages() {
-    console.log('\nStages:\n  start  wall time  host busy');
-    for (const { title, startedMs, seconds, busyPercent } of this.#stages) {
-      const start = ((startedMs - this.#startedMs) / 1000).toFixed(0).padStart(5);
-      console.log(`${start} s${seconds.padStart(9)} s${busyPercent.padStart(9)} %  ${title}`);
-    }
+  #printFiles() {
+    if (!existsSync(this.#fileTimesPath)) return;
+    const files = readFileSync(this.#fileTimesPath, 'utf8')
+      .trimEnd()
+      .split('\n')
+      .map((line) => JSON.parse(line))
+      .filter((file) => Math.max(file.cpuSeconds, file.wallSeconds) >= FILE_SHOWN_MIN_SECONDS)
+      .sort((a, b) => a.wallSeconds - b.wallSeconds);
+    console.log(`\nTest files that took ${FILE_SHOWN_MIN_SECONDS} s or more:\n     wall      cpu`);
+    for (const { path, wallSeconds, cpuSeconds } of files)
+      console.log(`${formatColumns(wallSeconds, cpuSeconds)}  ${relative(root, path)}`);
   }
 
-  async #spawn(title, [program, ...args], sessionNice) {
+  #printStages() {
+    console.log('\nStages:\n    start     wall      cpu host cpu');
+    for (const { title, startedMs, wallSeconds, cpuSeconds, hostCpuSeconds } of this.#stages) {
+      const startSeconds = (startedMs - this.#startedMs) / 1000;
+      const columns = formatColumns(startSeconds, wallSeconds, cpuSeconds, hostCpuSeconds);
+      console.log(`${columns}  ${title}`);
+    }
+    console.log('A shared cluster counts for its stage, and daemons and containers for the host.');
+  }
+
+  async #spawn(title, [program, ...args]) {
     console.log(`\n── ${title}`);
     const stage = { title, startedMs: Date.now() };
     this.#stages.push(stage);
-    const cpuBefore = readCpuTimes();
-    const detached = sessionNice !== undefined;
-    const options = { cwd: root, stdio: 'inherit', env: this.#environment, detached };
-    const child = spawn(program, args, options);
-    if (detached)
-      child.once('spawn', () => {
-        setSessionNice(child, sessionNice);
-        forwardStopSignals(child);
-      });
+    const hostCpuSecondsBefore = readHostCpuSeconds();
+    const child = spawn(program, args, { cwd: root, stdio: 'inherit', env: this.#environment });
     const status = await new Promise((resolve) => {
       child.on('error', (error) => {
         console.log(error.message);
@@ -155,11 +157,12 @@ export class TestRun {
       });
       child.on('close', resolve);
     });
-    const cpu = readCpuTimes();
-    const idleShare = (cpu.idleMs - cpuBefore.idleMs) / (cpu.totalMs - cpuBefore.totalMs || 1);
-    stage.busyPercent = (100 * (1 - idleShare)).toFixed(0);
-    stage.seconds = ((Date.now() - stage.startedMs) / 1000).toFixed(1);
-    console.log(`${status === 0 ? 'ok' : 'FAILED'}: ${title} (${stage.seconds} s)`);
+    // The kernel adds a child's time to ours when it exits, so steps may overlap.
+    stage.cpuSeconds = readCpuSeconds('self').children - this.#stepsCpuSeconds;
+    this.#stepsCpuSeconds += stage.cpuSeconds;
+    stage.hostCpuSeconds = readHostCpuSeconds() - hostCpuSecondsBefore;
+    stage.wallSeconds = (Date.now() - stage.startedMs) / 1000;
+    console.log(`${status === 0 ? 'ok' : 'FAILED'}: ${title} (${stage.wallSeconds.toFixed(1)} s)`);
     if (status !== 0) this.#failures.push(`FAILED: ${title}`);
     return status === 0;
   }
@@ -175,44 +178,6 @@ function abbreviate(failure = '') {
   return `${text.slice(0, FAILURE_START_CHARACTERS)} […] ${text.slice(-FAILURE_END_CHARACTERS)}`;
 }
 
-/**
- * Sets the cpu priority of a child that leads its own session. Linux divides cpu time among sessions
- * first ("autogroup" in sched(7)), and each server of a test cluster has its own session. The child's
- * nice value alone would therefore not count against them.
- */
-function setSessionNice(child, nice) {
-  // Servers inherit this value, and must not start with a raised priority.
-  if (nice > 0) setPriority(child.pid, nice);
-  try {
-    writeFileSync(`/proc/${child.pid}/autogroup`, String(nice));
-  } catch {
-    // The kernel has no autogroups, or this account may not raise a priority.
-  }
-}
-
-/** The terminal's signals do not reach another session, so we pass them on. */
-function forwardStopSignals(child) {
-  if (sessionLeaders.size === 0)
-    for (const signal of STOP_SIGNALS) process.on(signal, stopSessions);
-  sessionLeaders.add(child);
-  child.once('exit', () => {
-    sessionLeaders.delete(child);
-    if (sessionLeaders.size === 0)
-      for (const signal of STOP_SIGNALS) process.off(signal, stopSessions);
-  });
-}
-
-function stopSessions(signal) {
-  for (const { pid } of sessionLeaders) process.kill(-pid, signal);
-  process.exit(128 + constants.signals[signal]);
-}
-
-/** Returns the host's times since boot, summed over its cores. */
-function readCpuTimes() {
-  const sum = (values) => values.reduce((total, value) => total + value, 0);
-  const times = cpus().map((cpu) => cpu.times);
-  return {
-    idleMs: sum(times.map(({ idle }) => idle)),
-    totalMs: sum(times.flatMap(Object.values)),
-  };
+function formatColumns(...seconds) {
+  return seconds.map((each) => `${each.toFixed(1).padStart(7)} s`).join('');
 }

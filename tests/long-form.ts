@@ -1,4 +1,4 @@
-/** True under `npm test -- long`. The other commands run a short form of each campaign. */
+/** True under `npm test -- release`. The other commands run a short form of each campaign. */
 export const isLong = process.env.MESOZOO_TEST_LONG === '1';
 
 /** Returns how many of a random campaign's `longRuns` this command makes. */

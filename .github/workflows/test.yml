@@ -28,21 +28,7 @@ jobs:
         with: { node-version: 26 }
       - run: npm run site
 
-  # This job and the next run the checks of .ci/run side by side.
-  minimal-host:
-    strategy:
-      fail-fast: false
-      matrix:
-        options: ['', --no-account]
+  ci:
     uses: ./.github/workflows/debian.yml
     with:
-      command: npm test -- minimal-host ${{ matrix.options }}
-
-  system:
-    strategy:
-      fail-fast: false
-      matrix:
-        group: [chaos, isolation, workloads, cluster, operations, services, zookeeper, components, slow]
-    uses: ./.github/workflows/debian.yml
-    with:
-      command: npm test -- system --group=${{ matrix.group }}
+      command: bash .ci/run

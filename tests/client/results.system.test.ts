@@ -7,23 +7,21 @@ import {
   SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-node';
 import * as nats from 'nats';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
 import { type Client, connect, isFinal, type TaskEvent } from '#cli/client.ts';
-import { startCluster, type TestCluster } from '../cluster/harness.ts';
+import type { TestCluster } from '../cluster/harness.ts';
+import { useSharedCluster } from '../cluster/shared-cluster.ts';
 
 let cluster: TestCluster;
 let client: Client;
 let plain: nats.NatsConnection;
 
-beforeAll(async () => {
-  cluster = await startCluster({ coords: 1, masters: 1, agents: 1 });
+useSharedCluster(async (shared) => {
+  cluster = shared;
   client = await connect({ nats: cluster.natsUrl });
   plain = await nats.connect({ servers: cluster.natsUrl });
-}, 120_000);
-afterAll(async () => {
-  await Promise.all([client.close(), plain.close()]);
-  await cluster.stop();
 });
+afterAll(() => Promise.all([client.close(), plain.close()]));
 
 const order = { name: 'order', keepsReport: true, labels: { order: '17' } };
 

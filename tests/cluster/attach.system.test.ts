@@ -7,23 +7,23 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { listTasks } from '#cli/tasks/lookup.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { connectCluster } from '#runtime/nats/client-connection.ts';
 import { reservePort } from '../support/nats-server.ts';
 import { createCommandRunners, PROMPT } from './command-runner.ts';
-import { pause, startCluster, type TestCluster } from './harness.ts';
+import { pause, type TestCluster } from './harness.ts';
+import { useSharedCluster } from './shared-cluster.ts';
 
 const TIMEOUT_MS = 60_000;
 
 let cluster: TestCluster;
 const { mesozoo, inTerminal } = createCommandRunners(() => cluster.natsUrl);
 
-beforeAll(async () => {
-  cluster = await startCluster({ coords: 1, masters: 2, agents: 1 });
-}, 120_000);
-afterAll(() => cluster?.stop());
+useSharedCluster((shared) => {
+  cluster = shared;
+});
 
 async function findTask(name: string) {
   const connection = await connectCluster({ url: cluster.natsUrl, cluster: 'mz' });

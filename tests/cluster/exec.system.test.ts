@@ -2,9 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import type { NatsConnection } from 'nats';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { createCommandRunners, PROMPT } from './command-runner.ts';
-import { RETRY_TIMEOUT_MS, requestJson, startCluster, type TestCluster } from './harness.ts';
+import { RETRY_TIMEOUT_MS, requestJson, type TestCluster } from './harness.ts';
+import { useSharedCluster } from './shared-cluster.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 const pollOptions = { timeout: 60_000, interval: 100 };
@@ -25,15 +26,14 @@ const submit = async (...args: string[]): Promise<string> =>
 const pollTask = (id: string) =>
   expect.poll(() => requestJson(client, 'mz.task.get', { taskId: id }), pollOptions);
 
-beforeAll(async () => {
-  cluster = await startCluster({ coords: 1, masters: 1, agents: 1 });
+useSharedCluster(async (shared) => {
+  cluster = shared;
   client = await cluster.client();
   taskId = await submit('--env', 'WHO=task', '--', 'sleep', '600');
   const isRunning = async () =>
     (await requestJson(client, 'mz.task.get', { taskId }, 30_000)).state === 'TASK_RUNNING';
   await vi.waitUntil(isRunning, pollOptions);
-}, 120_000);
-afterAll(() => cluster?.stop());
+});
 
 it('exec carries input, output and exit code', async () => {
   const bytes = randomBytes(5_000_000);

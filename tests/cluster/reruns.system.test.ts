@@ -3,20 +3,18 @@ import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { startCluster, type TestCluster } from './harness.ts';
+import { afterAll, describe, expect, it } from 'vitest';
+import type { TestCluster } from './harness.ts';
+import { useSharedCluster } from './shared-cluster.ts';
 
 const cli = resolve(import.meta.dirname, '../../cli');
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-reruns-'));
 let cluster: TestCluster;
 
-beforeAll(async () => {
-  cluster = await startCluster({ coords: 1, masters: 1, agents: 1 });
-}, 120_000);
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
+useSharedCluster((shared) => {
+  cluster = shared;
 });
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 /** Resolves with the script's stdout and stderr, in the order written. */
 function runScript(script: string): Promise<string> {

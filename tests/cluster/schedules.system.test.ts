@@ -7,21 +7,19 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { json } from 'node:stream/consumers';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { startCluster, type TestCluster } from './harness.ts';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
+import type { TestCluster } from './harness.ts';
+import { useSharedCluster } from './shared-cluster.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-schedules-'));
 const pollOptions = { timeout: 90_000, interval: 250 };
 let cluster: TestCluster;
 
-beforeAll(async () => {
-  cluster = await startCluster({ coords: 1, masters: 2, agents: 1 });
-}, 120_000);
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
+useSharedCluster((shared) => {
+  cluster = shared;
 });
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 function mesozoo(...args: string[]): Promise<{ exitCode: unknown; output: string }> {
   const env = { ...process.env, MESOZOO_NATS: cluster.natsUrl, TZ: 'Asia/Tokyo', WHO: 'ann' };

@@ -92,10 +92,10 @@ try {
   const args =
     process.argv.length > 2
       ? process.argv.slice(2)
-      : ['--maxWorkers=3', ...SUITES, ...NETWORK_TESTS];
+      : ['--maxWorkers=100%', ...SUITES, ...NETWORK_TESTS];
   const vitest = [
     'run',
-    '--project=system',
+    '--project=system*',
     '--project=integration*',
     '--project=quick',
     '--project=slow*',

@@ -14,7 +14,7 @@ const file = relative(resolve(import.meta.dirname, '../..'), expect.getState().t
 for (const name of listPrerequisites(file)) {
   const remedy = explainMissing(name);
   if (remedy === undefined) continue;
-  const tier = /\.(system|guest)\./.exec(file)?.[1] ?? 'workloads';
+  const tier = file.includes('.system.') ? 'system' : 'release';
   throw new Error(
     `${file} needs ${name}: ${remedy}. "npm test -- ${tier} --install ${file}" installs packages.`,
   );

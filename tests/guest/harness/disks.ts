@@ -109,6 +109,7 @@ function readManifest(path: string): Manifest {
 
 function findProgram(name: string): string {
   const path = which(name);
-  if (path === undefined) throw new Error(`The guest needs ${name}: run "npm test -- guest".`);
+  if (path === undefined)
+    throw new Error(`The guest needs ${name}: run "npm test -- release tests/guest/".`);
   return realpathSync(path);
 }

@@ -1,6 +1,7 @@
 /** Tests the agent's HTTP API with real sockets, processes and files. */
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { requestJson, startCluster } from '../../cluster/harness.ts';
+import { expect, test, vi } from 'vitest';
+import { requestJson, type TestCluster } from '../../cluster/harness.ts';
+import { useSharedCluster } from '../../cluster/shared-cluster.ts';
 import type { Json, Request, TestResponse } from '../http-response.ts';
 import { sendTo } from '../real-request.ts';
 import { attachInput, call, readOutput, resizeCall, stdinCall } from './calls.ts';
@@ -8,11 +9,11 @@ import { attachInput, call, readOutput, resizeCall, stdinCall } from './calls.ts
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 const WAIT_OPTIONS = { timeout: 60_000, interval: 10 };
 
-let cluster: Awaited<ReturnType<typeof startCluster>>;
+let cluster: TestCluster;
 let executor: Json;
 
-beforeAll(async () => {
-  cluster = await startCluster({ coords: 1, masters: 1, agents: 1, http: true });
+useSharedCluster(async (shared) => {
+  cluster = shared;
   const user = process.getuid!() === 0 ? 'nobody' : undefined;
   await requestJson(
     await cluster.client(),
@@ -25,7 +26,6 @@ beforeAll(async () => {
     expect(executor.tasks[0].state).toBe('TASK_RUNNING');
   }, WAIT_OPTIONS);
 });
-afterAll(() => cluster?.stop());
 
 async function startRequest(request: Request): Promise<TestResponse> {
   const response = sendTo(cluster.httpPorts.agents[0]!, request);

@@ -1,7 +1,8 @@
 /** Opens the recordings of every release, compares their contents, and runs their waiting work. */
 import { existsSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { resolve } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { releaseVersion } from '#runtime/process/version.ts';
 import { isLong } from '#tests/long-form.ts';
 import { EARLIER_RELEASES } from './build.ts';
@@ -48,6 +49,8 @@ test('every release has its recordings', () => {
   if (Number(next) > 0) expect(releases).toContain(`${major}.${Number(next) - 1}.0`);
 });
 
+// Each case has a cluster of its own.
+vi.setConfig({ maxConcurrency: availableParallelism() });
 test.concurrent.for(isLong ? all : short)(
   '$release: $kind opens whole',
   { timeout: 1_200_000 },

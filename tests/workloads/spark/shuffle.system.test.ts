@@ -1,4 +1,4 @@
-/** The short form of the Spark tests; `npm test -- workloads` has the rest. */
+/** The short form of the Spark tests; `npm test -- release spark` has the rest. */
 import { userInfo } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
 import { startCluster } from '../../cluster/harness.ts';

@@ -13,7 +13,7 @@ import { startCluster, type TestCluster } from '../../harness.ts';
 import { type Case, DIFFERENCES_PATH, readCases, readEntries } from './cases.ts';
 import { FIRST_JOB_ID, NODE, runCase, type System } from './run-case.ts';
 
-/** `npm test -- system` has time for only some of the cases. `npm test -- long tests/cluster/slurm` runs all. */
+/** The short form runs only some of the cases. `npm test -- release slurm` runs all. */
 const STRIDE = isLong ? 1 : 2;
 
 const cases = readCases().filter((_, position) => position % STRIDE === 0);

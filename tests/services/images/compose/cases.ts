@@ -14,7 +14,7 @@ export interface ComposeCase {
   readonly onHost: string;
   /** Part of the observation after the update, so that two failures cannot pass as equal. */
   readonly shows: string;
-  /** Whether `npm test -- system` runs it. */
+  /** Whether the short form runs it. */
   readonly isShort?: true;
 }
 
