@@ -8,6 +8,7 @@ import re
 import secrets
 import time
 from collections.abc import AsyncGenerator, Generator, Mapping, Sequence
+from contextlib import aclosing
 from pathlib import Path
 from typing import Any, Literal, Unpack, cast
 
@@ -16,7 +17,7 @@ from ._connection.connector import Connector
 from ._connection.requester import Requester
 from ._environment import TRACE_HEADERS, Marker, inherit_environment, resolve_directory
 from ._errors import MesozooError, is_transient, refuse_argument
-from ._files import DirectOutput, TaskFiles, decode_data
+from ._files import TaskFiles, decode_data
 from ._types.replies import End, Result, Task
 from ._types.requests import Filter, Request, Text
 from ._values import Duration, TaskReference, from_keywords, to_seconds
@@ -235,18 +236,22 @@ class Cluster(Requester):
         if not (attempt := (await self.get(task_id))["attempts"]):
             raise MesozooError("NO_OUTPUT", f"no output of task {task_id} is available")
         request = {"taskId": task_id, "attempt": attempt, "stream": stream, "offset": 0}
-        chunks = self._read_output(request, gaps, DirectOutput(self, str(task_id)))
-        output = b"".join([data async for data in chunks])
+        output = b"".join([data async for data in self._read_output(request, gaps)])
         if gaps:
             raise gaps[0]
         return output
 
     async def _read_output(
-        self, request: dict[str, Any], gaps: list[MesozooError], direct: DirectOutput
+        self, request: dict[str, Any], gaps: list[MesozooError]
     ) -> AsyncGenerator[bytes]:
         """Yields what exists now, advances the request's `offset`, and adds to `gaps`."""
+        size = request["offset"]
         while True:
             chunk = await self.request("task.output", request, idempotent=True)
+            if chunk["size"] < size:
+                part = f"the {request['stream']} of task {request['taskId']}"
+                raise MesozooError("NO_OUTPUT", f"{part} was shortened while it was being read")
+            size = chunk["size"]
             data = decode_data(chunk)
             if (count := chunk["offset"] - request["offset"]) > 0:
                 part = f"{count} bytes of the {request['stream']} of task {request['taskId']}"
@@ -256,11 +261,19 @@ class Cluster(Requester):
             yield data
             if not data:
                 return
-            rest = (request["stream"], request["offset"], chunk["size"])
-            async for data in direct.read(request.get("attempt"), *rest):
-                request["offset"] += len(data)
-                yield data
-            if request["offset"] >= chunk["size"]:
+            if "access" in chunk:
+                files = TaskFiles(self, chunk["access"], self.retry_seconds)
+                ranges = files.read_stream(request["stream"], request["offset"], size)
+                try:
+                    async with aclosing(ranges):
+                        async for data in ranges:
+                            request["offset"] += len(data)
+                            yield data
+                except MesozooError as error:
+                    # NO_OUTPUT is a gap, whose length the next reply of the master tells.
+                    if error.code != "NO_OUTPUT":
+                        raise
+            if request["offset"] >= size:
                 return
 
     async def follow(
@@ -274,7 +287,6 @@ class Cluster(Requester):
         reporter = WaitReporter(self)
         streams = [stream] if stream else ["stdout", "stderr"]
         decoders = [codecs.getincrementaldecoder("utf-8")("replace") for _ in streams]
-        direct = DirectOutput(self, str(task_id))
         reads: list[dict[str, Any]] = []
         gaps: list[MesozooError] = []
         while True:
@@ -290,7 +302,7 @@ class Cluster(Requester):
             is_last = attempt == task["attempts"] and has_ended(task)
             for read, decoder in zip(reads, decoders, strict=False):
                 try:
-                    async for data in self._read_output(read, gaps, direct):
+                    async for data in self._read_output(read, gaps):
                         if text := decoder.decode(data):
                             yield text
                 except MesozooError as error:

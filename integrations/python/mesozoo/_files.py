@@ -25,13 +25,6 @@ _SLOW_REPLY_SECONDS = 1
 # Of an artifact's name: sbatch's, such as %3a, and GNU parallel's, such as {/.}.
 _PLACEHOLDER = re.compile(r"%\d*.|\{[/.]*\}")
 
-# Less output is not worth a grant, which the master records in the audit log.
-_DIRECT_FROM_BYTES = 512 * 1024
-# A read through the master tells the agent that the output is in use, so one comes this often.
-_RUN_SECONDS = 5
-# A refusal lasts if the caller may read only output, or the agent is of an older release.
-_REFUSAL_PAUSE_SECONDS = 60
-
 
 def decode_data(chunk: Mapping[str, Any]) -> bytes:
     """A reply has bytes that are valid UTF-8 as `data`, and others as `dataBase64`."""
@@ -75,12 +68,9 @@ class TaskFiles:
         if second_checksum != checksum:
             raise MesozooError("NO_FILE", f"{path} was rewritten while it was being read")
 
-    def read_stream(
-        self, attempt_id: str, stream: str, start: int, end: int
-    ) -> AsyncGenerator[bytes]:
+    def read_stream(self, stream: str, start: int, end: int) -> AsyncGenerator[bytes]:
         """Yields a part of stdout or stderr. Raises NO_OUTPUT if its start was dropped."""
-        request = {"do": "readStream", "attemptId": attempt_id, "stream": stream}
-        return self._read_ranges(request, stream, start, end)
+        return self._read_ranges({"do": "readStream", "stream": stream}, stream, start, end)
 
     async def _read_ranges(
         self,
@@ -212,41 +202,3 @@ class TaskFiles:
                 f"the agent on {self._access['hostname']}, which has the files, does not answer"
             )
             raise MesozooError("NO_AGENT", f"{problem}; try again when it is back") from error
-
-
-class DirectOutput:
-    """Reads a task's long output from its agent, as cli/tasks/direct-output.ts does."""
-
-    def __init__(self, requester: Requester, task_id: str) -> None:
-        self._requester = requester
-        self._task_id = task_id
-        self._paused_until = 0.0
-
-    async def read(
-        self, attempt: int | None, stream: str, start: int, end: int
-    ) -> AsyncGenerator[bytes]:
-        """Yields a prefix of the range, which may be empty. Without `attempt`, the last is meant.
-
-        The caller continues through the master, whose reply also explains a gap or an error.
-        """
-        if end - start < _DIRECT_FROM_BYTES or time.monotonic() < self._paused_until:
-            return
-        try:
-            request = {"taskId": self._task_id}
-            task = await self._requester.request("task.get", request, idempotent=True)
-            # A grant is for the last attempt.
-            if attempt not in (None, task["attempts"]):
-                self._paused_until = time.monotonic() + _RUN_SECONDS
-                return
-            files = await TaskFiles.open(self._requester, self._task_id, 0)
-            until = time.monotonic() + _RUN_SECONDS
-            ranges = files.read_stream(task["attempt"]["attemptId"], stream, start, end)
-            async with aclosing(ranges):
-                async for data in ranges:
-                    yield data
-                    if time.monotonic() > until:
-                        return
-        except MesozooError as error:
-            # NO_OUTPUT is a gap, which the next read skips.
-            if error.code != "NO_OUTPUT":
-                self._paused_until = time.monotonic() + _REFUSAL_PAUSE_SECONDS

@@ -49,6 +49,27 @@ class ClusterTest(unittest.IsolatedAsyncioTestCase):
             with self.assertRaisesRegex(mesozoo.MesozooError, "NO_OUTPUT: 70 bytes"):
                 await anext(texts)
 
+    async def test_output_stays_with_its_attempt_when_the_task_starts_again(self) -> None:
+        command = "seq -f $MESOZOO_ATTEMPT_ID-%.0f 100000; false"
+        retry: mesozoo.Retry = {"attempts": 2, "delaySeconds": 0}
+        task = await self.cluster.submit(name="twice", command=command, retry=retry)
+        await self.cluster.wait(task)
+        ended = await self.cluster.get(task)
+        with mock.patch.object(self.cluster, "get", return_value={**ended, "attempts": 1}):
+            lines = (await self.cluster.output(task)).decode().split()
+        first = ended["earlierAttempts"][0]["attemptId"]
+        self.assertEqual(lines, [f"{first}-{number}" for number in range(1, 100_001)])
+
+    async def test_a_damaged_range_of_long_output_raises(self) -> None:
+        task = await self.cluster.submit(name="long", command="seq 500000")
+        await self.cluster.wait(task)
+        damaged = {"data": b"1\n", "crc32": 0}
+        with (
+            mock.patch.object(self.cluster, "_request_binary", return_value=damaged),
+            self.assertRaisesRegex(mesozoo.MesozooError, "stdout was damaged in transit"),
+        ):
+            await self.cluster.output(task)
+
     async def test_events(self) -> None:
         position = await self.cluster.position()
         task = await self.cluster.submit(name="order", command="exit 3")
