@@ -7,6 +7,9 @@
  * socket of a dial that timed out, and mistakes that socket's later close for the end of the live
  * connection.
  *
+ * It also parses, after the TLS handshake, what has arrived in the clear before it, and logs in
+ * without TLS to a server whose offer of it is not exactly `true`.
+ *
  * `setTransportFactory` installs the subclass and a DNS resolver with a short timeout.
  * `NatsConnectionImpl` connects without resetting the factory, as the public `connect` would, and
  * exposes the server pool.
@@ -16,7 +19,14 @@ import { X509Certificate } from 'node:crypto';
 import { Resolver } from 'node:dns/promises';
 import { createConnection, isIP, type Socket } from 'node:net';
 import type { PeerCertificate, TLSSocket } from 'node:tls';
-import type { ConnectionOptions, Msg, MsgHdrs, MsgHdrsImpl, NatsConnection } from 'nats';
+import type {
+  ConnectionOptions,
+  Msg,
+  MsgHdrs,
+  MsgHdrsImpl,
+  NatsConnection,
+  ServerInfo,
+} from 'nats';
 import { NatsConnectionImpl, setTransportFactory } from 'nats/lib/nats-base-client/internal_mod.js';
 import type { MsgImpl } from 'nats/lib/nats-base-client/msg.js';
 import { ServerImpl } from 'nats/lib/nats-base-client/servers.js';
@@ -71,6 +81,8 @@ export interface SocketOptions extends ConnectionOptions {
 }
 
 class SocketTransport extends NodeTransport {
+  /** Whether the server's first INFO arrived in the clear, before a TLS handshake. */
+  hasUpgraded = false;
   private isAbandoned = false;
   private tlsOptions: ConnectionOptions['tls'];
 
@@ -96,6 +108,23 @@ class SocketTransport extends NodeTransport {
     // reconnect, without our options.
     this.socket?.on('data', () => options.onData?.());
     this.socket?.on('error', (error) => options.onSocketError?.(error));
+  }
+
+  /** Reads the server's first INFO. Anyone on the path may have written it, unless TLS came first. */
+  override async peekInfo(): Promise<ServerInfo> {
+    const info = await super.peekInfo();
+    if (this.isEncrypted()) return info;
+    // The package refuses a server without TLS if we need it, but tests `tls_available` in two ways.
+    const offer = { ...info, tls_available: info.tls_available === true };
+    this.hasUpgraded =
+      Boolean(offer.tls_required) || (offer.tls_available && this.options.tls !== null);
+    if (!this.hasUpgraded) return offer;
+    // The login needs the nonce and the server's features. An application's own connection keeps
+    // the addresses, because an INFO without them would make it forget those that it knows.
+    const isOwn = (this.options as Partial<SocketOptions>).onData !== undefined;
+    const kept = isOwn ? { ...info, connect_urls: undefined, ldm: undefined } : info;
+    this.yields = [Buffer.from(`INFO ${JSON.stringify(kept)}\r\n`)];
+    return offer;
   }
 
   override startTLS(): Promise<TLSSocket> {
@@ -201,7 +230,13 @@ export async function connectWithSocketTransport(options: SocketOptions): Promis
   const { protocol } = connection as NatsConnectionImpl;
   if (options.ignoreClusterUpdates) return connection;
   protocol.options.ignoreClusterUpdates = false;
-  protocol.servers.update(protocol.info!, protocol.transport.isEncrypted());
+  const update = protocol.servers.update.bind(protocol.servers);
+  // After a reconnect, an INFO without its addresses must not remove the servers that we know.
+  protocol.servers.update = (info, isEncrypted) =>
+    !protocol.infoReceived && (protocol.transport as SocketTransport).hasUpgraded
+      ? { added: [], deleted: [] }
+      : update(info, isEncrypted);
+  update(protocol.info!, protocol.transport.isEncrypted());
   return connection;
 }
 
