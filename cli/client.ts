@@ -44,6 +44,7 @@ import { followEvents, readOutput } from './tasks/follow.ts';
 import { listTaskPages } from './tasks/lookup.ts';
 import {
   createSubmitEnvironment,
+  fetchOwnerAccount,
   getWorkingDirectory,
   type SubmitEnvironment,
 } from './tasks/options/submit-environment.ts';
@@ -104,7 +105,10 @@ class TaskClient implements Client {
     { here, signal, traceparent, tracestate }: SubmitOptions = {},
   ) {
     const options = { ...SUBMIT, trace: parseTraceContext(traceparent, tracestate) };
-    const environment = here ? inheritEnvironment(options.trace !== undefined) : undefined;
+    const account = here
+      ? await this.read((connection) => fetchOwnerAccount(connection, process.env), signal)
+      : undefined;
+    const environment = here ? inheritEnvironment(options.trace !== undefined, account) : undefined;
     try {
       const complete = environment?.apply(request) ?? request;
       return await this.write((connection) => submitTask(connection, complete, options), signal);
@@ -342,7 +346,7 @@ class TaskClient implements Client {
   }
 }
 
-function inheritEnvironment(hasTrace: boolean): SubmitEnvironment {
+function inheritEnvironment(hasTrace: boolean, account: string | undefined): SubmitEnvironment {
   // An inherited TRACEPARENT would override the one that the caller has given.
   const env = {
     ...process.env,
@@ -354,6 +358,7 @@ function inheritEnvironment(hasTrace: boolean): SubmitEnvironment {
   return createSubmitEnvironment(
     { env, stderr: process.stderr, workingDirectory, onInterrupt },
     {},
+    account,
   );
 }
 

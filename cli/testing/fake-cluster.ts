@@ -36,7 +36,9 @@ export class FakeCluster {
    * Reply functions by subject, without the cluster prefix: `task.list`. A thrown error becomes the
    * reply.
    */
-  readonly replies: Record<string, Respond> = {};
+  readonly replies: Record<string, Respond> = {
+    'user.get': () => ({ name: 'local', groups: [], isOperator: true, grants: [] }),
+  };
   readonly requests: { readonly subject: string; readonly request: Record<string, unknown> }[] = [];
   /** For how long the last request to each endpoint would have been retried, unless by default. */
   readonly retryTimeoutsMs = new Map<string, number | undefined>();

@@ -21,6 +21,7 @@ import { formatLocalTime, requireKnownLocalZone } from '../../format/times.ts';
 import { runSession } from '../../tasks/attached/session.ts';
 import {
   createSubmitEnvironment,
+  fetchOwnerAccount,
   type SubmitEnvironment,
 } from '../../tasks/options/submit-environment.ts';
 import { addSubmitOptions } from '../../tasks/options/submit-options.ts';
@@ -162,7 +163,8 @@ Examples:
     }
     const { tz: timeZone = getLocalTimeZone(), missed, overlap, replace } = options;
     await runWithCluster(deps, command, async (context) => {
-      const submitEnvironment = createSubmitEnvironment(context, options);
+      const account = await fetchOwnerAccount(context.connection, context.env);
+      const submitEnvironment = createSubmitEnvironment(context, options, account);
       const tasks =
         file === undefined
           ? {

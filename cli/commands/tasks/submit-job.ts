@@ -10,6 +10,7 @@ import type { Job } from '../../tasks/jobs/job.ts';
 import { createJobPrinter, runJob, submitTasks } from '../../tasks/jobs/run.ts';
 import {
   createSubmitEnvironment,
+  fetchOwnerAccount,
   type SubmitEnvironmentOptions,
 } from '../../tasks/options/submit-environment.ts';
 import { warnOfUnenforcedLimits } from '../../tasks/options/unenforced-limits.ts';
@@ -52,7 +53,8 @@ export async function submitFile(
   const read = readJob(file);
   await runWithCluster(deps, command, async (context) => {
     const { connection } = context;
-    const submitEnvironment = createSubmitEnvironment(context, options);
+    const account = await fetchOwnerAccount(context.connection, context.env);
+    const submitEnvironment = createSubmitEnvironment(context, options, account);
     const job = await prepareJob(connection, read, submitEnvironment, options.notify);
     await warnOfUnenforcedLimits(
       context,

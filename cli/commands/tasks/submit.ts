@@ -34,7 +34,10 @@ import {
   type WaitOptions,
 } from '../../tasks/options/start-options.ts';
 import type { StopOptions } from '../../tasks/options/stop-options.ts';
-import { createSubmitEnvironment } from '../../tasks/options/submit-environment.ts';
+import {
+  createSubmitEnvironment,
+  fetchOwnerAccount,
+} from '../../tasks/options/submit-environment.ts';
 import { addSubmitOptions } from '../../tasks/options/submit-options.ts';
 import { warnOfUnenforcedLimits } from '../../tasks/options/unenforced-limits.ts';
 import { submitUnlessInterrupted } from '../../tasks/requests.ts';
@@ -144,7 +147,8 @@ async function submitAndFollow(
   baseRequest: SubmitInput,
   options: SubmitOptions,
 ): Promise<number> {
-  const submitEnvironment = createSubmitEnvironment(context, options);
+  const account = await fetchOwnerAccount(context.connection, context.env);
+  const submitEnvironment = createSubmitEnvironment(context, options, account);
   const described = submitEnvironment.apply(baseRequest);
   const request = withInput(context, described, options);
   await warnOfUnenforcedLimits(context, [request]);

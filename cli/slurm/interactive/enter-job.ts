@@ -9,6 +9,11 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { createContext } from '../../core/context.ts';
 import { runExecSession } from '../../tasks/attached/exec.ts';
+import {
+  fetchOwnerAccount,
+  isOtherAccount,
+  selectForOtherAccount,
+} from '../../tasks/options/submit-environment.ts';
 import { commandsDirectory, failUsage, type SlurmContext } from '../command.ts';
 import { type Option, Options } from '../getopt.ts';
 import type { Job } from '../job.ts';
@@ -38,14 +43,23 @@ export async function runStepInJob(
   words: readonly string[],
   caller: Caller,
 ): Promise<number> {
-  const find = () => findRunningJob(call, jobId);
+  const find = async () => {
+    const { task } = await findRunningJob(call, jobId);
+    return { task, isForeign: await runsAsOtherAccount(call, task) };
+  };
   // Under salloc or in a job, a failed srun would fail the script, so it waits through an outage.
   // Elsewhere the user gets the error at once.
-  const { task } = await (caller.env.SLURM_JOB_ID ? waitOutOutage(call, find) : find());
+  const { task, isForeign } = await (caller.env.SLURM_JOB_ID ? waitOutOutage(call, find) : find());
   // With --jobid from inside another job, our SLURM variables describe the wrong job.
   const isOtherJob = (caller.env.SLURM_JOB_ID ?? jobId) !== jobId;
+  const exported = isForeign
+    ? {
+        ...filterVariables(caller.env, (name) => /^(SLURM|SRUN)_/.test(name)),
+        ...selectForOtherAccount(caller.env, options.get('export')),
+      }
+    : caller.env;
   const env = filterVariables(
-    caller.env,
+    exported,
     (name) => !NODE_VARIABLES.test(name) && !(isOtherJob && name.startsWith('SLURM')),
   );
   const step: StepRequest = { options: options.all, words, caller: { ...caller, env } };
@@ -85,7 +99,7 @@ export function readStepRequest(env: Environment): Omit<StepRequest, 'options'> 
   const text = gunzipSync(Buffer.from(env[ENTER_VARIABLE]!, 'base64')).toString();
   const { options, words, caller } = JSON.parse(text) as StepRequest;
   const merged = {
-    ...filterVariables(env, (name) => name.startsWith('SLURM')),
+    ...filterVariables(env, (name) => name.startsWith('SLURM') || name === 'HOME'),
     ...caller.env,
     ...filterVariables(env, (name) => NODE_VARIABLES.test(name)),
     PATH: `${commandsDirectory}:${caller.env.PATH ?? env.PATH}`,
@@ -107,6 +121,14 @@ async function findRunningJob(call: SlurmContext, id: string): Promise<Job> {
   if (job.label('kind') === undefined)
     refuse(`no Slurm command submitted it; run: mesozoo exec ${id} -- COMMAND`);
   return job;
+}
+
+/** Only an operator may ask for another user's account, so that counts as another one. */
+async function runsAsOtherAccount(call: SlurmContext, task: Job['task']): Promise<boolean> {
+  const connection = await call.connect();
+  if (task.request.user !== undefined) return isOtherAccount(task.request.user);
+  if (task.owner !== connection.owner) return true;
+  return isOtherAccount(await fetchOwnerAccount(connection, call.platform.env));
 }
 
 function filterVariables(env: Environment, isKept: (name: string) => boolean): Environment {

@@ -5,7 +5,13 @@ import { STEP_PORTS } from '#protocol/tasks/spec/mpi.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { PlanReply, TaskView } from '#protocol/tasks/task-views.ts';
 import { listAgents } from '../../core/agent-lookup.ts';
-import { createSubmitEnvironment, selectExported } from '../../tasks/options/submit-environment.ts';
+import {
+  createSubmitEnvironment,
+  fetchOwnerAccount,
+  isOtherAccount,
+  selectExported,
+  selectForOtherAccount,
+} from '../../tasks/options/submit-environment.ts';
 import { submitTask } from '../../tasks/requests.ts';
 import { type Allocation, computeAllocation } from '../allocation.ts';
 import { failUsage, requestTask, requireOwnCluster, type SlurmContext } from '../command.ts';
@@ -61,7 +67,9 @@ export async function submitJob(
   const cwd = resolve(directory, options.get('chdir') ?? '');
   const submitEnvironment = createSubmitEnvironment(
     call.platform,
-    cwd === directory ? {} : { cwd },
+    // The request has its variables already.
+    { export: 'NONE', ...(cwd !== directory && { cwd }) },
+    undefined,
   );
   try {
     // `apply` gives no working directory to a request that includes files, as ours does with its
@@ -95,10 +103,11 @@ async function buildRequest(call: SlurmContext, submission: Submission): Promise
   const { nodes, resources, constraints, tasks } = allocation;
   if (nodes > 1 && (options.get('no-kill') ?? 'off') !== 'off')
     failUsage("option '--no-kill' is not supported: a job ends when one of its nodes fails");
-  const exported = selectVariables(call, options);
+  const isForeign = isOtherAccount(await fetchOwnerAccount(connection, call.platform.env));
+  const exported = selectVariables(call, options, isForeign);
   const sealedEnv = {
     // Even with `--export=NONE`. A login on the node replaces them.
-    ...selectExported(call.platform.env, 'HOME,USER,LOGNAME,SHELL'),
+    ...(!isForeign && selectExported(call.platform.env, 'HOME,USER,LOGNAME,SHELL')),
     ...exported,
     ...call.clusterVariables,
   };
@@ -175,12 +184,12 @@ export function omitParentVariables(env: SlurmContext['platform']['env']): typeo
 function selectVariables(
   { platform: { env } }: SlurmContext,
   options: Options,
+  isForeign: boolean,
 ): Record<string, string> {
   const file = options.last('export-file');
+  const select = isForeign ? selectForOtherAccount : selectExported;
   const chosen = [
-    ...Object.entries(
-      selectExported(omitParentVariables(env), options.get('export') ?? (file && 'NONE')),
-    ),
+    ...Object.entries(select(omitParentVariables(env), options.get('export') ?? (file && 'NONE'))),
     ...(file ? readExportFile(file) : []),
   ];
   return Object.fromEntries(chosen.filter(([name]) => !PARENT_JOB_VARIABLES.test(name)));

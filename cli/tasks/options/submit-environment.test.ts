@@ -2,6 +2,8 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import type { Platform } from '../../core/context.ts';
 import {
   createSubmitEnvironment,
@@ -19,13 +21,14 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }));
 function submitEnvironment(
   options: SubmitEnvironmentOptions = {},
   env: Record<string, string> = {},
+  ownerAccount?: string,
 ) {
   const platform = {
     env,
     workingDirectory: () => ({ directory: () => directory, umask: 0o22 }),
     onInterrupt: () => ({ stop: () => undefined }),
   };
-  return createSubmitEnvironment(platform as unknown as Platform, options);
+  return createSubmitEnvironment(platform as unknown as Platform, options, ownerAccount);
 }
 const request = { name: 'a', command: 'true' };
 
@@ -49,7 +52,7 @@ test('a task starts in the submit directory, whose marker file exists until the 
 test('a read-only directory is identified by its inode and timestamps', () => {
   const elsewhere = { directory: () => '/proc', umask: 0o77 };
   const platform = { env: {}, workingDirectory: () => elsewhere } as unknown as Platform;
-  const caller = createSubmitEnvironment(platform, {});
+  const caller = createSubmitEnvironment(platform, {}, undefined);
   expect(caller.apply(request)).toMatchObject({
     cwd: '/proc',
     cwdMarker: expect.stringMatching(/^\d+(:-?\d+){2}$/),
@@ -126,10 +129,30 @@ test('variables set by npx and by the launcher are not exported', () => {
   expect(selectExported({ NODE_COMPILE_CACHE: '/mine' })).toEqual({ NODE_COMPILE_CACHE: '/mine' });
 });
 
-test('HOME and USER are not exported to another account', () => {
-  const caller = submitEnvironment({ cwd: '/' }, { HOME: '/root', USER: 'root', A: '1' });
-  expect(caller.apply({ ...request, user: 'John.Smith' })).toMatchObject({ sealedEnv: { A: '1' } });
+const PERSONAL = { HOME: '/root', USER: 'root', PATH: '/root/bin', API_TOKEN: 'secret' };
+
+test.each([
+  [undefined, undefined],
+  ['NONE', undefined],
+  ['API_TOKEN', { API_TOKEN: 'secret' }],
+  ['ALL', { API_TOKEN: 'secret' }],
+  ['all,PATH,A=1', { API_TOKEN: 'secret', PATH: '/root/bin', A: '1' }],
+])('with --export %s, another account gets only what is named', (selection, expected) => {
+  const options = { cwd: '/', ...(selection && { export: selection }) };
+  const requests: Partial<SubmitInput>[] = [
+    submitEnvironment(options, PERSONAL).apply({ ...request, user: 'John.Smith' }),
+    submitEnvironment(options, PERSONAL, 'John.Smith').apply(request),
+  ];
+  expect(requests.map(({ sealedEnv }) => sealedEnv)).toEqual([expected, expected]);
 });
+
+test.each([undefined, getCurrentAccount(), String(process.geteuid!())])(
+  'the own account gets all variables, also as the user %s',
+  (user) => {
+    const caller = submitEnvironment({ cwd: '/' }, PERSONAL, getCurrentAccount());
+    expect(caller.apply({ ...request, user })).toMatchObject({ sealedEnv: PERSONAL });
+  },
+);
 
 test('$PWD is used if it names the current directory', () => {
   const at = (PWD: string) =>

@@ -12,7 +12,9 @@ import { limits } from '#protocol/core/limits.ts';
 import { MPI_GUARD_VARIABLES } from '#protocol/tasks/spec/mpi.ts';
 import { SECRET_NAMES_VARIABLE } from '#protocol/tasks/spec/task-secrets.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { getCurrentAccount } from '#runtime/auth/current-account.ts';
 import { readRandomBytes } from '#runtime/basics/entropy.ts';
+import type { Connection } from '#runtime/nats/client-connection.ts';
 import { readInputSync } from '../../core/bounded-input.ts';
 import type { Platform, WorkingDirectory } from '../../core/context.ts';
 import { signalToExitCode } from '../../core/exit-codes.ts';
@@ -50,11 +52,12 @@ export interface SubmitEnvironment {
 
 /**
  * Throws BAD_ARGUMENT if a file cannot be included or the working directory no longer exists. Only
- * a test's fake platform has no `workingDirectory`.
+ * a test's fake platform has no `workingDirectory`. `ownerAccount` is from `fetchOwnerAccount`.
  */
 export function createSubmitEnvironment(
   platform: SubmitPlatform,
   options: SubmitEnvironmentOptions,
+  ownerAccount: string | undefined,
 ): SubmitEnvironment {
   const workingDirectory = platform.workingDirectory?.();
   const files = options.include?.map((path) => readIncludedFile(path, workingDirectory));
@@ -88,8 +91,11 @@ export function createSubmitEnvironment(
         hasImage && (request.command ?? request.argv ?? options.cwd) === undefined;
       const hasOwnDirectory =
         runsImageCommand || request.cwd !== undefined || request.files !== undefined;
-      const selected = hasImage ? selectForImage(env, options) : env;
-      const variables = request.user === undefined ? selected : withoutUserVariables(selected);
+      let variables = env;
+      // Most variables refer to files of this host, and an image may be untrusted.
+      if (hasImage) variables = options.export === undefined ? {} : withoutPersonalVariables(env);
+      else if (isOtherAccount(request.user ?? ownerAccount))
+        variables = selectForOtherAccount(platform.env, options.export);
       const complete = {
         ...(workingDirectory !== undefined && {
           umask: workingDirectory.umask.toString(8).padStart(3, '0'),
@@ -190,11 +196,11 @@ function getFileIdentity(path: string): string | undefined {
 const NPM_VARIABLES =
   /^(INIT_CWD|NODE|npm_(lifecycle_.*|package_.*|command|execpath|node_execpath|config_(user_agent|local_prefix|global_prefix|prefix|cache|node_gyp|noproxy|userconfig|globalconfig|init_module)))$/;
 /**
- * Variables that describe the submitting user. They are wrong for a task that runs as another
- * account.
+ * Variables that describe the submitting user, or name directories that may be private. They are
+ * wrong in an image, and for another account.
  */
-const USER_VARIABLES =
-  /^(HOME|USER|LOGNAME|USERNAME|MAIL|SHELL|XDG_.*|DBUS_SESSION_BUS_ADDRESS|SSH_AUTH_SOCK|SUDO_.*)$/;
+const PERSONAL_VARIABLES =
+  /^(PATH|TMPDIR|HOME|USER|LOGNAME|USERNAME|MAIL|SHELL|XDG_.*|DBUS_SESSION_BUS_ADDRESS|SSH_AUTH_SOCK|SUDO_.*)$/;
 
 export function selectExported(env: Environment, selection = 'ALL'): Record<string, string> {
   // As in Slurm, a comma between quotes is part of the value, and so are the quotes.
@@ -224,16 +230,33 @@ export function selectExported(env: Environment, selection = 'ALL'): Record<stri
 }
 
 /**
- * A container gets variables only with --export: most refer to files of this host, and the image
- * may be untrusted.
+ * Resolves with the account that this user's tasks run as. That is undefined for their agent's own,
+ * and not asked for if there is nothing to inherit.
  */
-function selectForImage(env: Readonly<Record<string, string>>, options: SubmitEnvironmentOptions) {
-  const { PATH: _, TMPDIR: __, ...others } = withoutUserVariables(env);
-  return options.export === undefined ? {} : others;
+export async function fetchOwnerAccount(
+  { call }: Pick<Connection, 'call'>,
+  env: Environment,
+): Promise<string | undefined> {
+  return Object.keys(env).length === 0 ? undefined : (await call('user.get', {})).account;
 }
 
-function withoutUserVariables(env: Readonly<Record<string, string>>): Record<string, string> {
-  return Object.fromEntries(Object.entries(env).filter(([name]) => !USER_VARIABLES.test(name)));
+/** `account` is a name or a uid, as in a request's `user`. */
+export function isOtherAccount(account: string | undefined): boolean {
+  if (account === undefined) return false;
+  return account !== getCurrentAccount() && account !== String(process.geteuid?.());
+}
+
+/** Every process of that account can read a task's variables, so it gets only the named ones. */
+export function selectForOtherAccount(
+  env: Environment,
+  selection = 'NONE',
+): Record<string, string> {
+  const named = selectExported(env, selection.replace(/(?<=^|,)\s*ALL\s*(?=,|$)/gi, ''));
+  return { ...withoutPersonalVariables(selectExported(env, selection)), ...named };
+}
+
+function withoutPersonalVariables(env: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !PERSONAL_VARIABLES.test(name)));
 }
 
 // ── Files ───────────────────────────────────────────────────────────────────────────────────────────────────

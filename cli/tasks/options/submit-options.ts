@@ -82,7 +82,7 @@ export function addSubmitOptions(command: Command, deps: CommandDeps): Command {
     )
     .option(
       '--export <names>',
-      'which of your variables to pass: ALL, NONE or names (default: ALL)',
+      'which of your variables to pass: ALL, NONE or names (default: ALL; NONE for another account or an image)',
     )
     .option(
       '--secret <variable>',

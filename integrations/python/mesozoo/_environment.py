@@ -3,6 +3,7 @@
 import os
 import re
 import secrets
+import sys
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -11,10 +12,6 @@ from typing import Any
 from ._errors import refuse_argument
 
 TRACE_HEADERS = {"traceparent", "tracestate"}
-# These describe the submitting user, and are wrong for a task that runs as another account.
-_USER_VARIABLES = re.compile(
-    r"HOME|USER|LOGNAME|USERNAME|MAIL|SHELL|XDG_.*|DBUS_SESSION_BUS_ADDRESS|SSH_AUTH_SOCK|SUDO_.*"
-)
 
 
 class Marker:
@@ -54,20 +51,33 @@ def resolve_directory(path: str = "") -> str:
 
 def inherit_environment(request: Mapping[str, Any], has_trace: bool) -> dict[str, Any]:
     """Returns the request with this process's variables and umask. Its own fields win."""
+    account = request.get("user")
 
     def is_inherited(name: str) -> bool:
         # An inherited TRACEPARENT would override the one that the caller has given.
         if has_trace and name.lower() in TRACE_HEADERS:
             return False
-        if "user" in request and _USER_VARIABLES.fullmatch(name):
-            return False
         # The token belongs to the task in which this process runs.
         return name != "MESOZOO_TASK_TOKEN"
 
-    # Most variables refer to files of this host, and an image may be untrusted.
-    names = [] if "image" in request else filter(is_inherited, os.environ)
+    # An image may be untrusted, and every process of another account could read the variables.
+    is_foreign = "image" in request or not (account is None or _is_own_account(account))
+    names = [] if is_foreign else filter(is_inherited, os.environ)
     variables = {_repair(name): _repair(os.environ[name]) for name in names}
     return {**_read_umask(), **request, "sealedEnv": {**variables, **request.get("sealedEnv", {})}}
+
+
+def _is_own_account(account: str) -> bool:
+    """A uid without a name goes by its digits, as in runtime/auth/current-account.ts."""
+    if sys.platform == "win32":
+        return False
+    import pwd
+
+    uid = os.geteuid()
+    with suppress(KeyError):
+        if account == ("root" if uid == 0 else pwd.getpwuid(uid).pw_name):
+            return True
+    return account in (str(uid), f"uid:{uid}")
 
 
 def _repair(text: str) -> str:
