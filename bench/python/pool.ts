@@ -29,7 +29,7 @@ const loads: Readonly<Record<string, readonly [string, number?]>> = {
   numpy: ['200 numpy calls of 10 ms', 0.9],
   shared: ['100 MB shared by 50 calls', 1],
   skewed: ['20 calls of 0.2 s among 2,000 instant ones'],
-  results: ['20 results of 10 MB'],
+  results: ['20 results of 10 MB', 0.8],
   gil: ['4 long calls that hold the GIL'],
   many: ['a map of 100,000 no-op calls'],
 };

@@ -17,7 +17,7 @@ export const TIME_EXPECTED =
   'Expected a time such as 30, 90s, 5m or 1h. 1h30m and 01:30:00 work too.';
 
 const NUMBER = String.raw`\d{1,15}(?:\.\d+)?|\.\d+`;
-const SIZE = new RegExp(`^(${NUMBER}) *(?:([kmgt])i?b?|(b))?$`, 'i');
+export const SIZE: RegExp = new RegExp(`^(${NUMBER}) *(?:([kmgt])i?b?|(b))?$`, 'i');
 
 /** A bare number is MiB. As in Docker and Slurm, every unit is binary: `1.5g` and `1.5GB` are 1536. */
 export function parseMebibytes(text: string): number | undefined {

@@ -1,5 +1,6 @@
 /** The generated files of the Python module. */
 import { fileURLToPath } from 'node:url';
+import { formatLimits } from './limits.ts';
 import { formatReplyTypes } from './replies.ts';
 import { formatRequestTypes } from './requests.ts';
 
@@ -10,4 +11,5 @@ const locate = (name: string) =>
 export const generatedFiles = {
   [locate('requests.py')]: formatRequestTypes,
   [locate('replies.py')]: formatReplyTypes,
+  [locate('limits.py')]: formatLimits,
 };

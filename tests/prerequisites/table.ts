@@ -15,6 +15,7 @@ import { ensureCondaProgram, explainMissingProgram } from '../support/conda.ts';
 import { findGo } from '../support/go.ts';
 import { ensureNode24 } from '../support/node-24.ts';
 import {
+  ensureDifferentialPackages,
   ensureNotebookPackages,
   ensurePythonModule,
   ensureStackPackages,
@@ -449,6 +450,11 @@ const table = {
     suites: ['tests/python/', 'tests/hosts/lab/python/', 'tests/architecture/languages.'],
     explainMissing: explainMissingPython,
     download: ['Jupyter, matplotlib, mypy and pyright from PyPI', ensureNotebookPackages],
+  },
+  "Python's data libraries": {
+    suites: ['tests/python/differential.'],
+    explainMissing: explainMissingPython,
+    download: ['pandas, scikit-learn and pydantic from PyPI', ensureDifferentialPackages],
   },
   "Mesos' clients": {
     suites: ['tests/mesos/clients/'],

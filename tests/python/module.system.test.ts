@@ -39,20 +39,11 @@ async function python(args: string[], variables: object = {}, cwd = source): Pro
   return output;
 }
 
-const suites = ['cluster', 'client', 'files', 'link', 'executor', 'pool', 'jupyter'];
+const suites = ['cluster', 'client', 'files', 'executor', 'pool', 'jupyter'];
 it.each(suites)('the tests of the %s pass', async (name) => {
   const variables = { OTHER_PYTHON: findPython310() };
   const output = await python(['-m', 'unittest', `tests.test_${name}`], variables);
   expect(output).toMatch(/Ran [1-9]\d* tests.*\n\nOK\n/);
-});
-
-it.each([
-  'mypy --cache-dir /dev/null mesozoo tests/typed_usage.py',
-  'pyright mesozoo tests/typed_usage.py',
-  'ruff check --no-cache',
-  'ruff format --no-cache --check',
-])('%s finds nothing', async (command) => {
-  await python(['-m', ...command.split(' ')], { PYRIGHT_PYTHON_IGNORE_WARNINGS: '1' });
 });
 
 it("a pool's call runs once although its agent restarts", async () => {

@@ -56,6 +56,12 @@ export async function ensureNotebookPackages(): Promise<{ bin: string; wheels: s
   return { bin, wheels };
 }
 
+/** Returns the bin directory of a virtualenv with what the table of Python scripts imports. */
+export function ensureDifferentialPackages(): Promise<string> {
+  const requirements = resolve(import.meta.dirname, '../python/differential-requirements.txt');
+  return ensureVirtualenv('python-differential', requirements);
+}
+
 /** Returns a directory for `PYTHONPATH` with the packages that examples/stack needs. */
 export async function ensureStackPackages(): Promise<string> {
   const requirements = resolve(import.meta.dirname, '../../examples/stack/requirements.txt');

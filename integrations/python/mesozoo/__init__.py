@@ -7,6 +7,16 @@ Requests and replies are dictionaries with the fields in docs/reference/subjects
 Times called `...AtMs` are milliseconds since 1970; memory and disk are in MiB.
 """
 
+import sys as _sys
+
+# A worker that imports the user's script rarely uses the client, whose import is slow.
+if _sys.modules["__main__"].__name__ == "__mp_main__":
+    __lazy_modules__ = [
+        *("mesozoo._blocking", "mesozoo._calls.futures", "mesozoo._cluster"),
+        *("mesozoo._executor.executor", "mesozoo._pool.pool"),
+        *("mesozoo._types.replies", "mesozoo._types.requests"),
+    ]
+
 from . import _joblib
 from ._blocking import Client
 from ._calls.futures import CallFuture, Results

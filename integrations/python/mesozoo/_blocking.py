@@ -127,6 +127,7 @@ class Client:
             retry_seconds=retry_seconds,
             **options,
         )
+        self._connector = pending._connector
         self._thread = LoopThread()
         try:
             self._cluster = self._thread.run(pending.__aenter__())

@@ -12,6 +12,7 @@ from contextlib import aclosing
 from pathlib import Path
 from typing import Any, Literal, Unpack, cast
 
+from ._calls.script import record_submission
 from ._connection.address import resolve_address
 from ._connection.connector import Connector
 from ._connection.requester import Requester
@@ -59,6 +60,7 @@ class Cluster(Requester):
 
         `trace` has `traceparent` and perhaps `tracestate`, as a W3C propagator injects them.
         """
+        record_submission()
         return str((await self._submit(from_keywords(request), here, trace))["taskId"])
 
     async def _submit(

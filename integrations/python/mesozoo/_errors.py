@@ -3,7 +3,7 @@
 from typing import Any, Literal
 
 CallFailure = Literal[
-    "killed", "memory", "time_limit", "python", "arguments", "lost", "crashed", "result"
+    "killed", "memory", "time_limit", "python", "arguments", "lost", "crashed", "result", "deadlock"
 ]
 
 

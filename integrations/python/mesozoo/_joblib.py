@@ -1,14 +1,14 @@
 """The backend `mesozoo` of joblib, whose parameters are the options of `Pool`."""
 
+import itertools
 import sys
 from collections.abc import Callable, Sequence
-from concurrent.futures import Future
 from functools import cache
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 from typing import Any
 
-from ._pool.pool import Pool
+_loops = itertools.count()
 
 
 def register_on_import() -> None:
@@ -46,7 +46,15 @@ def _register(joblib: Any) -> None:
 
 @cache
 def _create_backend_class() -> Any:
+    from concurrent.futures import Future
+
     from joblib.parallel import ParallelBackendBase
+
+    from ._pool.pool import Pool
+
+    class LoopPool(Pool):
+        # As joblib's default backend does, which also does not import the script.
+        _shares_files = True
 
     base: Any = ParallelBackendBase
 
@@ -78,6 +86,10 @@ def _create_backend_class() -> Any:
             self._pool = self._get_pool(None if n_jobs in (None, -1) else count)
             return count
 
+        def start_call(self) -> None:
+            # A loop begins with the script's variables, whatever earlier calls have assigned.
+            self._pool._states.loop = next(_loops)
+
         def submit(self, func: Callable[[], object], callback: Any = None) -> Future[Any]:
             future = self._pool.submit(func)
             self._futures.add(future)
@@ -98,8 +110,12 @@ def _create_backend_class() -> Any:
 
         def _get_pool(self, count: int | None) -> Pool:
             if count not in self._pools:
-                defaults: dict[str, Any] = {"name": "joblib", "max_workers": count}
-                self._pools[count] = Pool(**(defaults | self._options))
+                defaults: dict[str, Any] = {
+                    "name": "joblib",
+                    "max_workers": count,
+                    "import_script": False,
+                }
+                self._pools[count] = LoopPool(**(defaults | self._options))
             return self._pools[count]
 
     return Backend

@@ -179,6 +179,22 @@ with mesozoo.{self.kind.__name__}(1, initializer=load, cpus=0.1) as executor:
             warnings.simplefilter("error", RuntimeWarning)
             self.assertRaises(RuntimeWarning, executor.submit(fit, False).result)
 
+    def test_calls_that_wait_for_calls_of_their_own_end(self: Any) -> None:
+        kind, cpus = self.kind, round(self.executor._max_workers / 25, 1)
+
+        def outer(name: str) -> object:
+            Path(name).touch()
+            wait_until(lambda: Path("a").exists() and Path("b").exists())
+            with kind(cpus=cpus) as inner:
+                try:
+                    return sum(inner.map(abs, range(2)))
+                except mesozoo.CallError as error:
+                    return error.kind, "max_workers" in error.message
+
+        # Two of them fit, and no third. When one has failed, the other may succeed.
+        values = set(self.create(cpus=cpus).map(outer, "ab"))
+        self.assertEqual(values - {1}, {("deadlock", True)})
+
     def test_dask_learns_how_many_calls_may_run(self: Any) -> None:
         total = self.client.request("cluster.overview", {})["resources"]["total"]["cpus"]
         self.assertEqual((self.create(6)._max_workers, self.executor._max_workers), (6, total * 10))

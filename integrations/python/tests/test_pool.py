@@ -265,6 +265,24 @@ print(pool.submit(os.getenv, "MESOZOO_TASK_NUMBER").result(), flush=True)
         process = self.enterContext(subprocess.Popen([sys.executable, "-Bc", program], **pipes))
         return process, process.stdout.readline().strip()
 
+    def test_a_caller_that_holds_the_gil_or_is_stopped_keeps_its_workers(self) -> None:
+        program = """
+def charge():
+    open(name, "a").write("x")
+    while not os.path.exists("go"): time.sleep(0.05)
+    return open(name).read()
+name = str(os.getpid())
+future = pool.submit(charge)
+while not os.path.exists(name): time.sleep(0.05)
+{}
+open("go", "w"); print(future.result())"""
+        # Longer than the lease. `PyDLL` does not release the GIL.
+        stopped, _ = self.start_program(program.format("os.kill(os.getpid(), 19)"))
+        busy, _ = self.start_program(program.format("__import__('ctypes').PyDLL(None).sleep(26)"))
+        self.assertEqual(busy.communicate()[0], "x\n")
+        stopped.send_signal(signal.SIGCONT)
+        self.assertEqual(stopped.communicate()[0], "x\n")
+
     def test_a_call_after_the_last_exit_handler_is_refused(self) -> None:
         program = """
 import atexit

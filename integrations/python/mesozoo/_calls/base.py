@@ -1,12 +1,13 @@
 """What `Executor` and `Pool` have in common: their options, `share` and `shutdown`."""
 
 import concurrent.futures
+import operator
 import os
-import re
 import time
 import weakref
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import cached_property
 from types import TracebackType
 from typing import Any, NoReturn, Protocol, Unpack
 
@@ -17,10 +18,11 @@ from .._types.requests import Settings, Text
 from .._values import Duration, from_keywords, to_json, to_seconds
 from . import interrupts
 from .futures import Owner
-from .pickling import Shared
+from .limits import to_mib
+from .pickling import Shared, Style
+from .script import find_script, is_imported_here
+from .state import StateSender
 from .template import Template
-
-_MIB_PER_UNIT = {"M": 1, "G": 1024, "T": 1024**2}
 
 
 class Closable(Owner, Protocol):
@@ -33,6 +35,9 @@ class Closable(Owner, Protocol):
 
 
 class BaseExecutor[Tracking: Closable](concurrent.futures.Executor):
+    # Whether a call's writes to a memmap among its arguments reach the file.
+    _shares_files = False
+
     def __init__(
         self,
         max_workers: int | None = None,
@@ -50,6 +55,7 @@ class BaseExecutor[Tracking: Closable](concurrent.futures.Executor):
         here: bool = True,
         python: Text | None = None,
         scratch: Text | None = None,
+        import_script: bool = True,
         show_output: bool = False,
         idle_seconds: Duration = 30,
         context: str | None = None,
@@ -67,12 +73,14 @@ class BaseExecutor[Tracking: Closable](concurrent.futures.Executor):
         - `python` names another interpreter, which must have the same minor release.
         - `scratch` is a directory for an `Executor`'s large arguments, which the hosts share. The
           default is the working directory.
+        - With `import_script`, calls that run in this environment import a script that has a
+          `__main__` guard, as those of a process pool do.
         - `show_output` prints here what each call has printed, when it ends.
         - `idle_seconds` is how long a `Pool` keeps a worker without calls.
         - `context` or `client` selects the cluster.
         - `settings` are further fields of `mz.task.submit`, such as `timeout_seconds` or `image`.
         """
-        if max_workers is not None and max_workers <= 0:
+        if max_workers is not None and operator.index(max_workers) <= 0:
             raise ValueError("max_workers must be greater than 0")
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
@@ -91,7 +99,7 @@ class BaseExecutor[Tracking: Closable](concurrent.futures.Executor):
         for field in ("resources", "retry", "labels"):
             if not isinstance(fields.get(field, {}), dict):
                 raise refuse_argument(field, "expected a dictionary")
-        resources = to_json({"cpus": cpus, "mem": _to_mib(mem), "gpus": gpus})
+        resources = to_json({"cpus": cpus, "mem": to_mib(mem), "gpus": gpus})
         fields["resources"] = _merge(fields.get("resources", {}), resources, "resources.")
         attempts = to_json({"attempts": None if retries is None else retries + 1})
         fields["retry"] = _merge(fields.get("retry", {}), attempts, "retry.")
@@ -107,12 +115,36 @@ class BaseExecutor[Tracking: Closable](concurrent.futures.Executor):
             shows_output=show_output,
             idle_seconds=to_seconds(idle_seconds),
         )
-        self._client = client or Client(context=context)
-        self._tracker = self._create_tracker()
+        self._imports_script = import_script and self._template.has_own_python
         self._is_shut_down = False
-        self._close = weakref.finalize(self, _close, self._tracker, self._client, client is None)
+        self._given_client, self._context = client, context
+        self._check_settings()
+        # A worker that imports the script rarely uses its executors, and may have no login.
+        if not is_imported_here():
+            _ = self._tracker
+
+    @cached_property
+    def _client(self) -> Client:
+        return self._given_client or Client(context=self._context)
+
+    @cached_property
+    def _tracker(self) -> Tracking:
+        tracker, is_own_client = self._create_tracker(), self._given_client is None
+        self._close = weakref.finalize(self, _close, tracker, self._client, is_own_client)
         self._close.atexit = False
-        interrupts.watch(self._tracker)
+        interrupts.watch(tracker)
+        return tracker
+
+    @cached_property
+    def _states(self) -> StateSender:
+        """The first submission decides whether the calls import the script."""
+        script = find_script()
+        style = Style(script if self._imports_script else None, self._shares_files)
+        has_directory = not self._template.fields.keys().isdisjoint(["cwd", "image"])
+        return StateSender(style, self._template.here and not has_directory)
+
+    def _check_settings(self) -> None:
+        """Refuses what the cluster will not see."""
 
     def _create_tracker(self) -> Tracking:
         raise NotImplementedError
@@ -128,11 +160,13 @@ class BaseExecutor[Tracking: Closable](concurrent.futures.Executor):
         The calls of a worker get the same object, so they must not change it. Its large arrays are
         read-only there. The handle may be inside an argument or a function.
         """
-        return Shared(value)
+        return Shared(value, self._states.style)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """`cancel_futures` cancels the calls that have not started."""
         self._is_shut_down = True
+        if "_tracker" not in vars(self):
+            return
         if cancel_futures:
             self._tracker.cancel_waiting()
         if wait:
@@ -193,11 +227,3 @@ def _require_directory(path: Text) -> str:
     if not os.path.isdir(directory := resolve_directory(os.path.expanduser(path))):
         raise refuse_argument("scratch", f"there is no directory {directory}")
     return directory
-
-
-def _to_mib(amount: float | str | None) -> float | None:
-    if not isinstance(amount, str):
-        return amount
-    if found := re.fullmatch(r"(\d+(?:\.\d+)?) ?(?:([MGT])(?:I?B)?)?", amount.upper()):
-        return float(found[1]) * _MIB_PER_UNIT[found[2] or "M"]
-    raise refuse_argument("mem", f'expected MiB, or text such as "4G", not {amount!r}')

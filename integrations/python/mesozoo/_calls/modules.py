@@ -15,20 +15,34 @@ import time
 import zlib
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from functools import cache
 from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec
 from types import ModuleType
+from typing import Any
 
 from .blobs import Blob
 
 # Checking the files may take this share of a loop of submissions.
 _CHECK_SHARE = 0.05
 _INSTALLED = re.compile(rf"^{re.escape(os.path.dirname(os.__file__))}/|/(site|dist)-packages/")
-_IMPORT = re.compile(rb"(?:^|[:;])[ \t]*(?:from[ \t]+(\w+)|import[ \t]+([\w., \t]+))", re.M)
+_IMPORT = re.compile(
+    rb"(?:^|[:;])[ \t]*(?:lazy[ \t]+)?(?:from[ \t]+(\w+)|import[ \t]+([\w., \t]+))", re.M
+)
 _NEVER_SENT = ("__main__", "__mp_main__", "mesozoo", "cloudpickle")
+
+
+class Sources:
+    """The texts of a snapshot, by module."""
+
+    def __init__(self, texts: dict[str, bytes]) -> None:
+        self.texts = texts
+        # For assignments.py: the modules that change a variable, by its name.
+        self.changers: dict[str, list[str]] = {}
 
 
 class _Snapshots:
     def __init__(self) -> None:
+        self.sources = Sources({})
         self.lock = threading.Lock()
         self._blob: Blob | None = None
         self._sources: dict[str, tuple[str, bytes | None]] = {}
@@ -74,12 +88,13 @@ class _Snapshots:
             for name, path in self._list_files(pending.pop()):
                 if name not in sources and (source := self._read(name, path)) is not None:
                     sources[name] = (path, source)
-                    pending += self._find(_list_imports(source), seen)
+                    pending += self._find(list_imports(source), seen)
         for name in list(sources):
             while (name := name.rpartition(".")[0]) and name not in sources:
                 sources[name] = ("", None)
         if sources != self._sources:
             self._sources = sources
+            self.sources = Sources({name: text for name, (_, text) in sources.items() if text})
             self._blob = Blob(zlib.compress(marshal.dumps(sources), 1)) if sources else None
         self._module_count = len(modules)
 
@@ -101,6 +116,7 @@ class _Snapshots:
         if directory in self._stamps:
             return
         self._stamps[directory] = _stamp(directory)
+        # Python can import from a directory only if it can list it, so this omits no module.
         with suppress(OSError):
             for entry in list(os.scandir(directory)):
                 name, suffix = os.path.splitext(entry.name)
@@ -132,14 +148,18 @@ def _get_spec(module: object) -> ModuleSpec | None:
 
 def _is_own(spec: ModuleSpec) -> bool:
     origin = str(spec.origin)
-    return origin.endswith((".py", *EXTENSION_SUFFIXES)) and not _INSTALLED.search(origin)
+    return origin.endswith((".py", *EXTENSION_SUFFIXES)) and not is_installed(origin)
+
+
+def is_installed(path: str) -> bool:
+    return bool(_INSTALLED.search(path))
 
 
 def _get_top(name: str) -> str:
     return name.partition(".")[0]
 
 
-def _list_imports(source: bytes) -> Iterator[str]:
+def list_imports(source: bytes) -> Iterator[str]:
     for single, several in _IMPORT.findall(source):
         for name in re.findall(rb"(?:^|,)\s*(\w+)", single or several):
             yield name.decode()
@@ -162,3 +182,28 @@ def take_snapshot(imports: frozenset[str]) -> Blob | None:
     """Returns the same blob until something changes, and None if the user has no modules."""
     with _snapshots.lock:
         return _snapshots.take(imports)
+
+
+def list_sources() -> Sources:
+    """Of the latest snapshot."""
+    return _snapshots.sources
+
+
+def name_module(name: Any) -> Any:
+    """In a worker, the script has another name."""
+    return "__main__" if name == "__mp_main__" else name
+
+
+def is_own_module(name: str) -> bool:
+    """Whether it is the user's own, and the calls import it."""
+    spec = _get_spec(sys.modules.get(name))
+    if spec is None or spec.name != name or not _is_own_source(name, str(spec.origin)):
+        return False
+    cloudpickle = sys.modules.get("cloudpickle")
+    registered: set[str] = cloudpickle.list_registry_pickle_by_value() if cloudpickle else set()
+    return not any(f"{name}.".startswith(f"{one}.") for one in registered)
+
+
+@cache
+def _is_own_source(name: str, path: str) -> bool:
+    return path.endswith(".py") and not is_installed(path) and _get_top(name) not in _NEVER_SENT

@@ -1,38 +1,41 @@
-"""Pickles calls and unpickles results with cloudpickle, and corrects some of its habits.
+"""Pickles calls and unpickles results with cloudpickle, which pickler.py extends.
 
 One pickler writes the values of a call one after another. So they keep their references to each
 other, and yet a large one has the same bytes in every call, and becomes a blob (blobs.py).
 ../_host/loading.py is the reader.
 """
 
-import dis
 import io
 import marshal
 import pickle
 import sys
 import weakref
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import cache, lru_cache
-from types import CodeType, FunctionType
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
-from .._host.loading import Concatenation, load_shared
-from .._host.namespaces import get_namespace
+from .._host.loading import Concatenation
 from .blobs import LARGE_BYTES, Blob, intern
+from .modules import is_own_module, name_module
+from .script import Script
+
+# A program that only submits commands works without cloudpickle, which these need.
+lazy from .._host.definitions import find_name
+lazy from .pickler import CallPickler
 
 if TYPE_CHECKING:
     from .._host.loading import Wire
 
 # The pickler's own frames are smaller, so a write of this size is one string.
 _STRING_BYTES = 1024 * 1024
-# A shorter pickle cannot define a class.
-_PLAIN_BYTES = 64
+# A shorter pickle cannot define a class, or name a function of this package.
+_PLAIN_BYTES = 48
 _NUMBERS = frozenset([type(None), bool, int, float])
 _SHORT_TEXT = 1024
 
 # The classes that this process has sent.
-_sent_classes: weakref.WeakSet[type] = weakref.WeakSet()
+sent_classes: weakref.WeakSet[type] = weakref.WeakSet()
 
 
 class Pickled(NamedTuple):
@@ -42,13 +45,46 @@ class Pickled(NamedTuple):
     blobs: tuple[Blob, ...] = ()
     # The top-level modules that its functions import when they run.
     imports: frozenset[str] = frozenset()
+    # Its definitions and modules, from which state.py finds the variables that they use.
+    roots: tuple[object, ...] = ()
+    # Of a variable: the objects in it that equal only themselves.
+    instances: Sequence[object] = ()
+
+
+class Style(NamedTuple):
+    """How an executor pickles."""
+
+    # Set if the calls import the script.
+    script: Script | None = None
+    # Whether a writable memmap is opened again. Otherwise it is copied.
+    shares_files: bool = False
+    # It is the value of a variable, for which an import can stand in.
+    is_variable: bool = False
+
+    def find_import(self, definition: object) -> tuple[str, str] | None:
+        """Returns the module and name of a definition of the user's that the calls import."""
+        if not (found := find_name(definition)):
+            return None
+        if name_module(found[0]) != "__main__":
+            return found if is_own_module(found[0]) else None
+        names = self.script.imported_names if self.script else ()
+        return ("__main__", found[1]) if found[1].partition(".")[0] in names else None
+
+    def imports_globals(self, variables: dict[str, Any]) -> bool:
+        """Whether these are the variables of a module of the user's that the calls import."""
+        if (
+            getattr(sys.modules.get(name := variables.get("__name__", "")), "__dict__", 0)
+            is not variables
+        ):
+            return False
+        return self.script is not None if name_module(name) == "__main__" else is_own_module(name)
 
 
 class Shared:
     """The handle of a value that is pickled once. A call gets the value in its place."""
 
-    def __init__(self, value: object) -> None:
-        wire, _, blobs, self._imports = dump([value])
+    def __init__(self, value: object, style: Style) -> None:
+        wire, _, blobs, self._imports, self._roots, _ = dump([value], style)
         self._blobs = (Blob(marshal.dumps(wire)), *blobs)
 
     def __repr__(self) -> str:
@@ -61,50 +97,81 @@ class Shared:
         raise TypeError("only a mesozoo Executor or Pool can send the handle of a shared value")
 
 
-def dump(values: Sequence[object], prefix: Any = None) -> Pickled:
+def dump(values: Sequence[object], style: Style, prefix: CallPickler | None = None) -> Pickled:
     """`prefix` is a pickler whose values these may refer to."""
-    if all(map(_is_scalar, values)):
+    if all(map(is_scalar, values)):
         return Pickled(plain := pickle.dumps(values), len(plain))
-    pickler = _create_pickler_class()(prefix)
-    pickler.add(values)
-    pickled: Pickled = pickler.finish(len(values))
-    return pickled
+    try:
+        (pickler := CallPickler(style, prefix)).add(values)
+    except Exception:
+        if style.is_variable:
+            raise
+        (pickler := CallPickler(style, prefix)).has_text_hints = True
+    if pickler.has_text_hints:
+        try:
+            pickler.add(values)
+        except Exception as error:
+            _blame_variable(pickler, error)
+            raise
+    return pickler.finish(len(values))
 
 
-def dump_call(args: Sequence[object], kwargs: Mapping[str, object], prefix: Any = None) -> Pickled:
-    return dump([tuple(kwargs) or None, *args, *kwargs.values()], prefix)
+def dump_call(
+    args: Sequence[object],
+    kwargs: Mapping[str, object],
+    style: Style,
+    prefix: CallPickler | None = None,
+) -> Pickled:
+    return dump([tuple(kwargs) or None, *args, *kwargs.values()], style, prefix)
+
+
+def _blame_variable(pickler: CallPickler, error: Exception) -> None:
+    """Raises a TypeError with the name of a global variable, if one has caused the error."""
+    # A function comes before the variables that it uses.
+    for name, value in reversed(pickler.variables.items()):
+        with suppress(RecursionError):
+            try:
+                (other := CallPickler(pickler.style)).has_text_hints = True
+                other.add([value])
+            except type(error):
+                problem = f"the variable {name} cannot be sent to a call ({error})"
+                remedy = "create it in the call or in an initializer, or move it into a module"
+                raise TypeError(f"{problem}: {remedy}") from error
 
 
 class MapPickler:
     """Pickles the calls of a map, and a large argument that several of them have only once."""
 
-    def __init__(self, calls: Sequence[Sequence[object]]) -> None:
+    def __init__(self, calls: Sequence[Sequence[object]], style: Style) -> None:
+        self._style = style
         # The list keeps the arguments alive, so their ids are unique.
         self._calls = calls
-        counts = Counter(id(arg) for args in calls for arg in args if not _is_scalar(arg))
+        counts = Counter(id(arg) for args in calls for arg in args if not is_scalar(arg))
         self._repeated = {key for key, count in counts.items() if count > 1}
         self._prefixes: dict[tuple[int, ...], Any] = {}
 
     def dump(self, args: Sequence[object]) -> Pickled:
         if not self._repeated:
-            return dump_call(args, {})
+            return dump_call(args, {}, self._style)
         repeated = [arg for arg in args if id(arg) in self._repeated]
         if (key := tuple(map(id, repeated))) not in self._prefixes:
-            pickler = _create_pickler_class()(None)
-            pickler.add(repeated)
-            self._prefixes[key] = pickler if pickler.stream.blobs else None
-        return dump_call(args, {}, self._prefixes[key])
+            self._prefixes[key] = None
+            # After an error, each call is pickled alone, which explains it.
+            with suppress(Exception):
+                (pickler := CallPickler(self._style)).add(repeated)
+                self._prefixes[key] = pickler if pickler.stream.blobs else None
+        return dump_call(args, {}, self._style, self._prefixes[key])
 
 
-def _is_scalar(value: Any) -> bool:
+def is_scalar(value: Any) -> bool:
     kind = type(value)
     return kind in _NUMBERS or ((kind is str or kind is bytes) and len(value) < _SHORT_TEXT)
 
 
-class _Stream:
+class Stream:
     """Collects what a pickler writes."""
 
-    def __init__(self, prefix: _Stream | None) -> None:
+    def __init__(self, prefix: Stream | None) -> None:
         self.parts: list[bytes | int] = list(prefix.parts) if prefix else []
         self.buffers: list[int] = list(prefix.buffers) if prefix else []
         self.blobs: dict[Blob, None] = dict(prefix.blobs) if prefix else {}
@@ -139,81 +206,6 @@ class _Stream:
         return blob.name
 
 
-class _Globals(dict[str, Any]):
-    """Stands for the global variables of a module whose functions are pickled by value."""
-
-
-@cache
-def _create_pickler_class() -> Any:
-    # A program that only submits commands works without this package.
-    import cloudpickle
-
-    base: Any = cloudpickle.Pickler
-
-    class Pickler(base):  # type: ignore[misc]
-        def __init__(self, prefix: Any) -> None:
-            self.stream = _Stream(prefix and prefix.stream)
-            super().__init__(self.stream, 5, self.stream.add_buffer)
-            self.count: int = prefix.count if prefix else 0
-            self.imports: set[str] = set(prefix.imports) if prefix else set()
-            # The definitions that `__main__` names.
-            self.named: dict[str, object] = dict(prefix.named) if prefix else {}
-            if prefix:
-                self.memo = prefix.memo
-                self.globals_ref.update(prefix.globals_ref)
-
-        def add(self, values: Sequence[object]) -> None:
-            for value in values:
-                self.dump(value)
-                self.stream.end_part()
-            self.count += len(values)
-
-        def finish(self, count: int) -> Pickled:
-            skipped, stream = self.count - count, self.stream
-            self.add([dict(self.named)])
-            wire = (skipped, count, tuple(stream.parts), tuple(stream.buffers))
-            size = sum(len(part) for part in stream.parts if isinstance(part, bytes))
-            return Pickled(wire, size, tuple(stream.blobs), frozenset(self.imports))
-
-        def reducer_override(self, obj: object) -> Any:
-            # Since 3.1.3, cloudpickle calls the file of every function "<dynamic-code>", and a
-            # traceback then has no source. `marshal` is safe, because both sides have one release.
-            if isinstance(obj, CodeType):
-                self.imports |= _find_imports(obj)
-                return marshal.loads, (marshal.dumps(obj),)
-            if isinstance(obj, Shared):
-                self.stream.blobs.update(dict.fromkeys(obj._blobs))
-                self.imports |= obj._imports
-                return load_shared, (obj._blobs[0].name,)
-            if isinstance(obj, _Globals):
-                return get_namespace, (obj["__name__"], dict(obj))
-            if isinstance(obj, type):
-                _sent_classes.add(obj)
-            elif isinstance(obj, FunctionType):
-                module = sys.modules.get(obj.__globals__.get("__name__", ""))
-                if getattr(module, "__dict__", None) is obj.__globals__:
-                    self.globals_ref.setdefault(id(obj.__globals__), _Globals())
-            is_definition = isinstance(obj, type | FunctionType)
-            name = getattr(obj, "__qualname__", "") if is_definition else ""
-            if vars(sys.modules["__main__"]).get(name) is obj:
-                self.named[name] = obj
-            return super().reducer_override(obj)
-
-    return Pickler
-
-
-@lru_cache(1024)
-def _find_imports(code: CodeType) -> frozenset[str]:
-    def walk(code: CodeType) -> Iterator[str]:
-        for instruction in dis.get_instructions(code):
-            if instruction.opname == "IMPORT_NAME" and instruction.argval:
-                yield instruction.argval.partition(".")[0]
-            elif isinstance(instruction.argval, CodeType):
-                yield from walk(instruction.argval)
-
-    return frozenset(walk(code))
-
-
 class _Unpickler(pickle.Unpickler):
     """Leaves this process's classes as they are.
 
@@ -223,12 +215,17 @@ class _Unpickler(pickle.Unpickler):
     """
 
     def find_class(self, module: str, name: str) -> Any:
+        # This package has another name on a host, and so has the script.
+        if module.startswith("mesozoo_host."):
+            module = module.replace("_", "._", 1)
+        elif module == "__mp_main__":
+            module = "__main__"
         found: Callable[..., Any] = super().find_class(module, name)
         if name != "_class_setstate" or not module.startswith("cloudpickle"):
             return found
 
         def set_state_unless_sent(cls: type, state: object) -> Any:
-            return cls if cls in _sent_classes else found(cls, state)
+            return cls if cls in sent_classes else found(cls, state)
 
         return set_state_unless_sent
 

@@ -3,6 +3,7 @@
 import base64
 import io
 import json
+import marshal
 import math
 import re
 import shlex
@@ -10,6 +11,8 @@ import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import cache, partial
+from importlib.machinery import SourceFileLoader
+from importlib.util import MAGIC_NUMBER
 from pathlib import Path
 from typing import Any
 
@@ -17,9 +20,14 @@ from .. import _host
 from .._cluster import Cluster
 from .._environment import resolve_directory
 from .._errors import MesozooError
+from .deadlocks import PARENT_LABEL, get_parent
 
 _MAIN = "from mesozoo_host.start import main\nraise SystemExit(main())\n"
 _WORKER_FILES = ("link.py", "runner.py", "supervisor.py")
+# Another release of Python runs these, to say that it is the wrong one.
+_PORTABLE_FILES = ("__init__.py", "report.py", "start.py")
+# After the magic number: flags, and the time and size of a source that the archive does not have.
+_PYC_HEADER_BYTES = 12
 
 
 @dataclass(frozen=True)
@@ -43,10 +51,14 @@ class Template:
         # The cluster refuses any other value.
         return cpus if isinstance(cpus, int | float) else 1
 
+    @property
+    def has_own_python(self) -> bool:
+        """Without this environment, a host's own Python is meant."""
+        return self.here and "image" not in self.fields and self.python is None
+
     def build_request(self, name: str, settings: Mapping[str, object]) -> dict[str, Any]:
         """Returns the request of a task that runs ../_host/start.py with these settings."""
-        # Without this environment, a host's own Python is meant.
-        has_own_python = self.here and "image" not in self.fields and self.python is None
+        has_own_python = self.has_own_python
         python = self.python or (sys.executable if has_own_python else "python3")
         settings = {
             "python": "{}.{}".format(*sys.version_info),
@@ -59,9 +71,11 @@ class Template:
             {"path": "mesozoo_call.zip", "dataBase64": _zip_program(settings["isWorker"])},
             {"path": "call.json", "data": json.dumps(settings)},
         ]
+        labels = {**self.fields.get("labels", {}), PARENT_LABEL: get_parent()}
         return {
             "name": name,
             **self.fields,
+            **({"labels": labels} if get_parent() else {}),
             # Unbuffered, so that a killed call has not lost the end of its output.
             "command": f'exec {shlex.quote(python)} -u "$MESOZOO_SANDBOX/mesozoo_call.zip"',
             "keepsReport": True,
@@ -87,7 +101,12 @@ def _zip_program(is_worker: bool) -> str:
     with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
         archive.writestr("__main__.py", _MAIN)
         for path in sorted(Path(_host.__file__).parent.glob("*.py")):
-            if is_worker or path.name not in _WORKER_FILES:
+            # A worker starts sooner with bytecode. That is larger, and each call's task has a copy.
+            if is_worker and path.name not in _PORTABLE_FILES:
+                code = SourceFileLoader(path.stem, str(path)).get_code(path.stem)
+                compiled = MAGIC_NUMBER + bytes(_PYC_HEADER_BYTES) + marshal.dumps(code)
+                archive.writestr(f"mesozoo_host/{path.name}c", compiled)
+            elif path.name not in _WORKER_FILES:
                 archive.writestr(f"mesozoo_host/{path.name}", path.read_bytes())
     return base64.b64encode(buffer.getvalue()).decode()
 

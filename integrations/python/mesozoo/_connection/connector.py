@@ -82,6 +82,11 @@ class Connector:
         # Since the last successful connection.
         self._rejections = 0
 
+    def describe(self) -> tuple[Address, dict[str, Any]]:
+        """Returns the arguments of a connector in another process, which lacks our callbacks."""
+        options = self._options.items()
+        return self._address, {name: one for name, one in options if not name.endswith("_cb")}
+
     async def open(self, retry_seconds: float) -> Client:
         """Raises UNAVAILABLE, AUTH_FAILED or BAD_ARGUMENT.
 

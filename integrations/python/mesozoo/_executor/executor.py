@@ -27,7 +27,8 @@ class Executor(BaseExecutor[Tracker]):
         self, fn: Callable[Arguments, Value], /, *args: Arguments.args, **kwargs: Arguments.kwargs
     ) -> CallFuture[Value]:
         """Returns once the task is accepted. Raises MesozooError, or pickle's errors."""
-        return self._submit(fn, [[pickling.dump_call(args, kwargs)]], 1, None)[0]
+        call = pickling.dump_call(args, kwargs, self._states.style)
+        return self._submit(fn, [[call]], 1, None)[0]
 
     def map[Value](
         self,
@@ -47,7 +48,7 @@ class Executor(BaseExecutor[Tracker]):
             raise ValueError("buffersize is not supported, because a map is one array")
         until = to_deadline(timeout)
         calls = list(zip(*iterables, strict=False))
-        pickled = map(pickling.MapPickler(calls).dump, calls)
+        pickled = map(pickling.MapPickler(calls, self._states.style).dump, calls)
         chunks = iter(lambda: list(islice(pickled, chunksize)), [])
         return Results(self._submit(fn, chunks, len(calls), chunksize), len(calls), until, True)
 
@@ -69,7 +70,7 @@ class Executor(BaseExecutor[Tracker]):
             return []
         with interrupts.cancel_on_interrupt(self._tracker):
             request, pack = build_request(
-                self._template, self._tracker.packs, fn, chunks, count, chunksize
+                self._template, self._tracker.packs, self._states, fn, chunks, count, chunksize
             )
             submission = self._tracker.submit(request, pack)
             try:

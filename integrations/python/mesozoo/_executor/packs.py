@@ -18,8 +18,8 @@ from functools import partial
 from typing import IO, Any
 
 from .._calls.blobs import Blob, RecentBlobs
-from .._calls.modules import take_snapshot
 from .._calls.pickling import Pickled
+from .._calls.state import StateSender
 from .._calls.template import Template
 from .._environment import resolve_directory
 from .._errors import refuse_argument
@@ -119,19 +119,23 @@ class PackStore:
         self._template = template
         self._stored = weakref.WeakKeyDictionary[Blob, Pack]()
 
-    def write(self, head: Pickled, chunks: Iterable[Sequence[Pickled]]) -> Pack:
+    def write(
+        self, head: Pickled, chunks: Iterable[Sequence[Pickled]], states: StateSender
+    ) -> Pack:
         pack = Pack(self._find_scratch())
         offsets: list[int] = []
-        imports = head.imports
+        imports, roots = head.imports, {id(root): root for root in head.roots}
         try:
             for chunk in chunks:
                 imports = imports.union(*(call.imports for call in chunk))
+                roots.update((id(root), root) for call in chunk for root in call.roots)
                 blobs = [blob for call in chunk for blob in call.blobs]
                 offsets.append(self._append(pack, [call.wire for call in chunk], blobs))
                 self.recent.keep([*head.blobs, *blobs])
-            snapshot = take_snapshot(imports)
-            record = (head.wire, snapshot and snapshot.name)
-            offsets.insert(0, self._append(pack, record, [*head.blobs, *filter(None, [snapshot])]))
+            state, blobs_of_state, snapshot = states.take(roots.values(), imports)
+            record = (head.wire, state, snapshot and snapshot.name)
+            blobs = [*head.blobs, *blobs_of_state, *filter(None, [snapshot])]
+            offsets.insert(0, self._append(pack, record, blobs))
             pack.append(b"".join(offset.to_bytes(8, "big") for offset in offsets))
             pack.chunk_count = len(offsets) - 1
             pack.finish()

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from .._calls import pickling
+from .._calls.state import StateSender
 from .._calls.template import Template, name_function
 from .packs import Pack, PackStore
 
@@ -22,6 +23,7 @@ MAX_WORKERS_LABEL = "mesozoo.python.maxWorkers"
 def build_request(
     template: Template,
     packs: PackStore,
+    states: StateSender,
     function: Callable[..., object],
     chunks: Iterable[Chunk],
     count: int,
@@ -32,7 +34,8 @@ def build_request(
     Raises pickle's errors.
     """
     # In one pickle, the initializer and the function share the objects that both refer to.
-    pack = packs.write(pickling.dump([function, template.initializer, template.initargs]), chunks)
+    head = pickling.dump([function, template.initializer, template.initargs], states.style)
+    pack = packs.write(head, chunks, states)
     settings = {
         "isWorker": False,
         "isArray": chunksize is not None,

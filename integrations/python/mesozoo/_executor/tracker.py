@@ -16,12 +16,13 @@ from functools import partial
 from typing import Any
 
 from .._blocking import Client
+from .._calls import deadlocks
 from .._calls.futures import CallFuture
 from .._calls.outcomes import Outcome, throw
 from .._calls.settler import Settler
 from .._calls.template import Template
 from .._cluster import LONG_POLL_SECONDS, TASKS_PER_WAIT
-from .._errors import MesozooError, refuse_argument
+from .._errors import CallError, MesozooError, refuse_argument
 from .._types.replies import Result
 from .._waits import WaitReporter, has_ended
 from .cancellation import WAITING_STATES, kill, kill_cancelled, list_started
@@ -217,23 +218,35 @@ class Tracker:
 
     async def _follow(self) -> None:
         reporter = WaitReporter(self._cluster)
+        detector = deadlocks.DeadlockDetector(self._cluster)
         try:
             while True:
                 ends = await self._read_ends()
                 async with self._lock:
                     if sum(map(self._on_end, ends)) > 0:
                         reporter = WaitReporter(self._cluster)
+                        detector = deadlocks.DeadlockDetector(self._cluster)
                     self._advance()
                     if not self._waiting:
                         self._follower = None
                         return
                     oldest = next(iter(self._waiting))
                 await asyncio.create_task(reporter.check(oldest), context=self._context.copy())
+                if await detector.check(oldest):
+                    self._fail_deadlocked()
         except BaseException as error:
             # The login was revoked, or the client was closed. The tasks keep running.
             self._follower = None
             for future in list(self._submissions):
                 self._abandon(future, error)
+
+    def _fail_deadlocked(self) -> None:
+        for future, submission in list(self._submissions.items()):
+            if submission.is_own and future.task_id in submission.pending:
+                self._kill_later(future)
+                problem = f"call {future.number} {deadlocks.PROBLEM}"
+                error = CallError("deadlock", future.task_id, problem)
+                self._settler.post(partial(future._settle, partial(throw, error)))
 
     async def _read_ends(self) -> list[Result]:
         request = {"owner": self._cluster.owner, "limit": _ENDS_PER_PAGE}

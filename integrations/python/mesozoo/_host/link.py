@@ -8,9 +8,10 @@ From the pool:
 
 - `("blob", name)`: its body continues that blob.
 - `("link", name, path)`: that blob is at this path of the worker's host.
+- `("inbox", path, target)`: large results may go into the file that this link in /proc names.
 - `("drop", names)`: no call will use these blobs again.
-- `("initializer", wire)`: precedes the first batch.
-- `("batch", ids, snapshot)`: its body has a function and arguments for each id.
+- `("initializer", state, wire)`: precedes the first batch.
+- `("batch", ids, snapshot)`: its body has a state, a function and arguments for each id.
 - `("recall", ids)`: return the calls that have not started, and stop any of these that has.
 - `("stop",)`
 
@@ -40,6 +41,8 @@ SOCKET_NAME = "mesozoo-worker.socket"
 INITIALIZER_ID = 0
 # Precedes the two pickles of an outcome: whether the call has raised, and their sizes.
 RECORD = struct.Struct("!?QQ")
+# Stands for a pickle in the inbox: a zero, with which no pickle begins, its offset and its size.
+STORED = struct.Struct("!xQQ")
 # The number of messages received, and the sizes of the message and its body.
 _FRAME = struct.Struct("!QQQ")
 # After this many bytes, an empty frame lets the peer free them.

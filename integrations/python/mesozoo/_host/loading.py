@@ -76,10 +76,10 @@ class _Unpickler(pickle.Unpickler):
 
     def find_class(self, module: str, name: str) -> Any:
         # This package has another name on the client.
-        if module == "mesozoo._host.namespaces":
-            return namespaces.get_namespace
         if module == "mesozoo._host.loading":
             return self.loader.load_shared
+        if module.startswith("mesozoo._host."):
+            module = module.replace("._", "_", 1)
         return super().find_class(module, name)
 
 

@@ -20,10 +20,11 @@ from types import FunctionType
 
 from . import namespaces
 from .importer import SnapshotImporter
-from .link import RECORD, split_records
+from .link import RECORD, STORED, split_records
 from .loading import Loader
 from .mappings import forget_mappings
 from .running import CallRunner
+from .state import StateReceiver
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -33,12 +34,20 @@ if TYPE_CHECKING:
     from .link import Body
     from .loading import Wire
 
+    # The state of the first submission, and the initializer with its arguments.
+    Initializer = tuple[bytes | int, Wire]
+
 INITIALIZED, FINISHED, OUTDATED = range(3)
 # What has happened, and the seconds that the calls have taken.
 _RING = struct.Struct("Bd")
 # A batch ends early when its outcomes have this size. A larger spool is emptied.
 _SPOOL_BYTES = 4 * 1024 * 1024
 _POLL_SECONDS = 0.002
+_STORED_BYTES_MIN = 128 * 1024
+# What the pool has yet to take from the inbox counts against this task's memory.
+_INBOX_BYTES = 32 * 1024 * 1024
+# A mapping must begin at a page, which is at most this large.
+_PAGE_BYTES = 64 * 1024
 
 
 class Runner:
@@ -48,8 +57,9 @@ class Runner:
         self,
         directory: str,
         settings: dict[str, Any],
-        initializer: Wire,
+        initializer: Initializer,
         snapshot: int | None,
+        inbox: int | None,
         leave_supervisor: Callable[[], None],
     ) -> None:
         self.is_initialized = False
@@ -68,7 +78,7 @@ class Runner:
             os.setpgid(0, 0)
             leave_supervisor()
             os.close(batches_input)
-            process = _Process(directory, settings, self._spool, self._tokens, bell_input)
+            process = _Process(directory, settings, self._spool, self._tokens, bell_input, inbox)
             process.serve(initializer, snapshot, batches)
         os.close(batches)
         # This end stays open here, so that the bell has no EOF. SIGCHLD tells of the exit.
@@ -142,22 +152,30 @@ class Runner:
 
 class _Process:
     def __init__(
-        self, directory: str, settings: dict[str, Any], spool: Any, tokens: int, bell: int
+        self,
+        directory: str,
+        settings: dict[str, Any],
+        spool: Any,
+        tokens: int,
+        bell: int,
+        inbox: int | None,
     ) -> None:
         self._directory = directory
         self._spool = spool
         self._tokens = tokens
         self._bell = bell
+        self._inbox = None if inbox is None else open(inbox, "wb")
         self._loader = Loader(lambda name: (p := f"{directory}/{name}", 0, os.path.getsize(p)))
         self._importer = SnapshotImporter()
-        self._calls = CallRunner(settings["showsOutput"])
+        self._calls = CallRunner(settings["showsOutput"], False)
+        self._state = StateReceiver(self._loader)
         # The last function, its pickle, and the version of the global variables that it has set.
         self._cached: tuple[Any, Wire, int] | None = None
         # As in a task, a warning that the call does not handle is dropped.
         if warning := settings["timeoutWarning"]:
             signal.signal(signal.Signals[warning["signal"]], lambda *_: None)
 
-    def serve(self, initializer: Wire, snapshot: int | None, descriptor: int) -> NoReturn:
+    def serve(self, initializer: Initializer, snapshot: int | None, descriptor: int) -> NoReturn:
         self._use_snapshot(snapshot)
         self._record(self._calls.run(self._initialize, initializer))
         os.write(self._bell, _RING.pack(INITIALIZED, 0))
@@ -180,12 +198,13 @@ class _Process:
     def _use_snapshot(self, name: int | None) -> bool:
         return self._importer.use(None if name is None else self._loader.read(name))
 
-    def _initialize(self, wire: Wire) -> None:
-        initializer, args = self._loader.load(wire)
+    def _initialize(self, wires: Initializer) -> None:
+        self._state.apply(wires[0])
+        initializer, args = self._loader.load(wires[1])
         if initializer is not None:
-            namespaces.initialize(initializer, args)
+            self._state.initialize(initializer, args)
 
-    def _run_batch(self, calls: list[tuple[Wire, Wire]]) -> None:
+    def _run_batch(self, calls: list[tuple[bytes | int, Wire, Wire]]) -> None:
         size = 0
         for call in calls:
             size += self._record(self._calls.run(self._call, *call))
@@ -196,7 +215,9 @@ class _Process:
             except BlockingIOError:
                 return
 
-    def _call(self, function_wire: Wire, call_wire: Wire) -> object:
+    def _call(self, state: bytes | int, function_wire: Wire, call_wire: Wire) -> object:
+        self._state.apply(state)
+        self._state.require_variables()
         if self._cached and self._cached[1:] == (function_wire, namespaces.version):
             function = self._cached[0]
         else:
@@ -208,11 +229,31 @@ class _Process:
         args, kwargs = self._loader.load_call(call_wire)
         return function(*args, **kwargs)
 
-    def _record(self, outcome: tuple[bool, bytes, bytes]) -> int:
-        has_raised, pickled, notes = outcome
-        self._spool.writelines([RECORD.pack(has_raised, len(pickled), len(notes)), pickled, notes])
+    def _record(self, outcome: tuple[bool, list[Body], bytes]) -> int:
+        has_raised, pieces, notes = outcome
+        size = spooled = sum(map(len, pieces))
+        if size >= _STORED_BYTES_MIN and not has_raised and (place := self._store(pieces, size)):
+            pieces, spooled = [place], len(place)
+        self._spool.writelines([RECORD.pack(has_raised, spooled, len(notes)), *pieces, notes])
         self._spool.flush()
-        return len(pickled) + len(notes)
+        return size + len(notes)
+
+    def _store(self, pieces: list[Body], size: int) -> bytes | None:
+        """Writes a pickle to the pool's inbox if it can, and returns what stands for it."""
+        if (
+            not self._inbox
+            or (found := os.fstat(self._inbox.fileno())).st_blocks * 512 > _INBOX_BYTES
+        ):
+            return None
+        offset = found.st_size + -found.st_size % _PAGE_BYTES
+        try:
+            self._inbox.seek(offset)
+            self._inbox.writelines(pieces)
+            self._inbox.flush()
+        except OSError:
+            self._inbox = None
+            return None
+        return STORED.pack(offset, size)
 
 
 def _has_state(function: FunctionType) -> bool:

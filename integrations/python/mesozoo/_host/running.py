@@ -1,6 +1,5 @@
 """Runs a call, and pickles its value or exception and its *notes*: its warnings and its output."""
 
-import io
 import os
 import pickle
 import stat
@@ -12,17 +11,21 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import Any
 
+    from .link import Body
+
 _WARNINGS_MAX = 1000
 _OUTPUT_BYTES_MAX = 1024 * 1024
 # Python's default filters hide these.
 _HIDDEN = (DeprecationWarning, PendingDeprecationWarning, ImportWarning, ResourceWarning)
-_SCALARS = frozenset([type(None), bool, int, float, str, bytes])
+_SCALARS = frozenset([type(None), bool, int, float, str])
 
 
 class CallRunner:
     """Takes over the warnings of this process."""
 
-    def __init__(self, shows_output: bool) -> None:
+    def __init__(self, shows_output: bool, has_copies: bool) -> None:
+        """`has_copies` is for results that another script may fetch (results.py)."""
+        self._has_copies = has_copies
         self._warnings: dict[tuple[type[Warning], str, str, int, str], Warning] = {}
         self._streams = [_Stream(1), _Stream(2)] if shows_output else []
         if shows_output and os.path.sameopenfile(1, 2):
@@ -34,18 +37,36 @@ class CallRunner:
             warnings.resetwarnings()
         warnings.showwarning = self._record_warning
 
-    def run(self, call: Callable[..., object], *args: object) -> tuple[bool, bytes, bytes]:
-        """Returns whether it has raised, the pickle of the outcome, and that of any notes."""
+    def run(self, call: Callable[..., object], *args: object) -> tuple[bool, list[Body], bytes]:
+        """Returns whether it has raised, the outcome's pickle in pieces, and that of any notes."""
+        pickled: list[Body]
         try:
             value = call(*args)
             has_raised = False
-            pickled = pickle.dumps(value) if type(value) in _SCALARS else _dump(value)
+            pickled = self._dump(value)
         except BaseException as error:
-            has_raised, pickled = True, self._dump_exception(error)
+            has_raised = True
+            pickled = [self._dump_exception(error)]
         # A process that the call has forked has returned from it too.
         if os.getpid() != self._pid:
             os._exit(has_raised)
         return has_raised, pickled, self._take_notes() if self._warnings or self._streams else b""
+
+    def _dump(self, value: object) -> list[Body]:
+        if type(value) in _SCALARS:
+            return [pickle.dumps(value)]
+        try:
+            _PlainPickler(pieces := _Pieces()).dump(value)
+        except NotImplementedError:
+            from .results import dump_value
+
+            dump_value(value, pieces := _Pieces(), self._has_copies)
+        return pieces
+
+    def _try_dump(self, error: BaseException) -> bytes:
+        from .results import try_dump_error
+
+        return try_dump_error(error, self._has_copies)
 
     def _dump_exception(self, error: BaseException) -> bytes:
         import traceback
@@ -57,7 +78,9 @@ class CallRunner:
         if not self._streams:
             self._log(text)
         # The client can show the text even if it cannot restore the exception.
-        return pickle.dumps((os.uname().nodename, text, type(error).__name__, _try_dump(error)))
+        return pickle.dumps(
+            (os.uname().nodename, text, type(error).__name__, self._try_dump(error))
+        )
 
     def _record_warning(
         self,
@@ -77,7 +100,7 @@ class CallRunner:
     def _take_notes(self) -> bytes:
         recorded, self._warnings = self._warnings, {}
         issued = [
-            (_try_dump(message), f"{category.__name__}: {text}", *place)
+            (self._try_dump(message), f"{category.__name__}: {text}", *place)
             for (category, text, *place), message in recorded.items()
         ]
         if issued:
@@ -93,6 +116,20 @@ class CallRunner:
             sys.stderr.write(text)
         except Exception:
             pass  # The call has closed or replaced the stream.
+
+
+class _PlainPickler(pickle.Pickler):
+    """Takes only built-in values and containers, which saves the import of results.py."""
+
+    def reducer_override(self, obj: object) -> Any:
+        raise NotImplementedError
+
+
+class _Pieces(list["Body"]):
+    """Collects what a pickler writes, without copying a large array."""
+
+    def write(self, data: Any) -> None:
+        self.append(data if type(data) is bytes else pickle.PickleBuffer(data).raw())
 
 
 class _Stream:
@@ -136,35 +173,3 @@ def _name_module(path: str) -> str:
     while frame and frame.f_code.co_filename != path:
         frame = frame.f_back
     return str(frame.f_globals.get("__name__", path)) if frame else path
-
-
-def _dump(value: object) -> bytes:
-    import cloudpickle
-
-    pickled: bytes = cloudpickle.dumps(value)
-    return pickled
-
-
-def _try_dump(error: BaseException) -> bytes:
-    """Returns no bytes if the exception cannot be pickled."""
-    import copyreg
-
-    import cloudpickle
-
-    base: Any = cloudpickle.Pickler
-
-    class Pickler(base):  # type: ignore[misc]
-        def reducer_override(self, obj: Any) -> Any:
-            # By default the constructor is called with `args`, which it may refuse or format again.
-            cls: Any = type(obj)
-            is_plain = cls.__reduce__ is BaseException.__reduce__ and cls not in self.dispatch_table
-            if is_plain and hasattr(cls.__init__, "__code__"):
-                return vars(copyreg)["__newobj__"], (cls, *obj.args), vars(obj)
-            return super().reducer_override(obj)
-
-    buffer = io.BytesIO()
-    try:
-        Pickler(buffer).dump(error)
-    except Exception:
-        return b""
-    return buffer.getvalue()

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from .link import Message
-    from .loading import Wire
+    from .runner import Initializer
 
 # After this time, other workers get the rest of a batch.
 _OVERRUN_SECONDS = 0.1
@@ -54,7 +54,8 @@ class Supervisor:
         self._connection: socket.socket | None = None
         self._signals, self._signals_input = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         self._runner: Runner | None = None
-        self._initializer: Wire = b""
+        self._initializer: Initializer = (b"", b"")
+        self._inbox: int | None = None
         self._batch: _Batch | None = None
         self._waiting: deque[_Batch] = deque()
         self._drops: list[int] = []
@@ -161,12 +162,14 @@ class Supervisor:
                     file.write(body)
             case ("link", name, path):
                 os.symlink(path, f"{self._directory}/{name}")
+            case ("inbox", path, target):
+                self._inbox = _open_inbox(path, target)
             case ("drop", names):
                 self._drops += names
                 for name in names:
                     os.unlink(f"{self._directory}/{name}")
-            case ("initializer", wire):
-                self._initializer = wire
+            case ("initializer", state, wire):
+                self._initializer = (state, wire)
             case ("recall", ids):
                 self._recall()
                 if self._batch and self._batch.ids and self._batch.ids[0] in ids:
@@ -191,7 +194,12 @@ class Supervisor:
             return
         if self._runner is None:
             self._runner = Runner(
-                self._directory, self._settings, self._initializer, batch.snapshot, self._leave
+                self._directory,
+                self._settings,
+                self._initializer,
+                batch.snapshot,
+                self._inbox,
+                self._leave,
             )
         if not self._runner.is_initialized:
             return
@@ -361,6 +369,21 @@ def _sees(probe: list[str] | None) -> bool:
         return probe is not None and os.readlink(probe[0]) == probe[1]
     except OSError:
         return False
+
+
+def _open_inbox(path: str, target: str) -> int | None:
+    """If the pool's process has ended, the path may name a file of another."""
+    try:
+        found = os.open(path, os.O_PATH)
+    except OSError:
+        return None
+    try:
+        path = f"/proc/self/fd/{found}"
+        return os.open(path, os.O_WRONLY) if os.readlink(path) == target else None
+    except OSError:
+        return None
+    finally:
+        os.close(found)
 
 
 def _die_of(number: int) -> None:

@@ -9,11 +9,11 @@ import binascii
 import marshal
 import os
 
-from . import namespaces
 from .importer import SnapshotImporter
 from .loading import Loader
 from .report import EXIT_UNUSABLE_HOST, refuse, write_report
 from .running import CallRunner
+from .state import StateReceiver
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ def run_task(sandbox: str, settings: dict[str, Any]) -> int:
     index = int(os.environ["MESOZOO_INDEX"]) if settings["isArray"] else 0
     try:
         path = _find_pack(sandbox, settings, settings["pack"])
-        (head, snapshot), places = _read_record(path, settings["count"], -1)
+        (head, state, snapshot), places = _read_record(path, settings["count"], -1)
         chunk, further_places = _read_record(path, settings["count"], index)
         places.update(further_places)
         paths = {pack: _find_pack(sandbox, settings, pack) for pack, *_ in places.values()}
@@ -44,14 +44,16 @@ def run_task(sandbox: str, settings: dict[str, Any]) -> int:
 
     def run_chunk() -> list[object]:
         nonlocal exit_code
+        (receiver := StateReceiver(loader)).apply(state)
         function, initializer, initargs = loader.load(head)
         exit_code = _EXIT_RAISED
         if initializer is not None:
-            namespaces.initialize(initializer, initargs)
+            receiver.initialize(initializer, initargs)
+        receiver.require_variables()
         return [function(*args, **kwargs) for args, kwargs in map(loader.load_call, chunk)]
 
-    has_raised, pickled, notes = CallRunner(settings["showsOutput"]).run(run_chunk)
-    _store(sandbox, "exception" if has_raised else "value", pickled, notes)
+    has_raised, pieces, notes = CallRunner(settings["showsOutput"], True).run(run_chunk)
+    _store(sandbox, "exception" if has_raised else "value", b"".join(pieces), notes)
     return exit_code if has_raised else 0
 
 

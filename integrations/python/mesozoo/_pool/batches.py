@@ -61,10 +61,12 @@ class Batcher:
             seconds += call.seconds
             if seconds > _BATCH_SECONDS and (batch or worker.calls):
                 break
-            if batch and call.snapshot is not batch[0].snapshot:
+            if batch and call.state.snapshot is not batch[0].state.snapshot:
                 break
             batch.append(waiting.popleft())
             size += call.arguments.size + call.function.pickled.size
+            if isinstance(state := call.state.wire, bytes) and len(batch) > 1:
+                size += 0 if state is batch[-2].state.wire else len(state)
             for blob in call.list_blobs():
                 size += 0 if worker.has_blob(blob) else len(blob.data)
         if batch:

@@ -7,8 +7,12 @@ from typing import Any
 
 from .._calls.blobs import Blob
 from .._calls.futures import BaseFuture, Owner
-from .._calls.pickling import Pickled, dump
+from .._calls.pickling import Pickled
+from .._calls.state import State, StateSender
 from .._calls.template import name_function
+
+# The state of the first submission, and the initializer with its arguments.
+Initializer = tuple[State, Pickled]
 
 _ids = itertools.count(1)
 
@@ -18,11 +22,11 @@ class Function:
 
     __slots__ = ("context", "key", "name", "pickled")
 
-    def __init__(self, function: Callable[..., object]) -> None:
+    def __init__(self, function: Callable[..., object], states: StateSender) -> None:
         self.name = name_function(function)
         # Functions with the same key are expected to take equally long.
         self.key = getattr(function, "__code__", self.name)
-        self.pickled = dump([function])
+        self.pickled = states.dump_function(function)
         # Jupyter finds the cell that a warning or output belongs to by this.
         self.context = contextvars.copy_context()
 
@@ -44,17 +48,15 @@ class Call:
         "is_unwanted",
         "losses",
         "seconds",
-        "snapshot",
+        "state",
         "worker",
     )
 
-    def __init__(
-        self, owner: Owner, function: Function, arguments: Pickled, snapshot: Blob | None
-    ) -> None:
+    def __init__(self, owner: Owner, function: Function, arguments: Pickled, state: State) -> None:
         self.id = next(_ids)
         self.function = function
         self.arguments = arguments
-        self.snapshot = snapshot
+        self.state = state
         self.future = PoolFuture[Any](owner)
         self.future.call = self
         # The worker that has it, and how long it was expected to take there.
@@ -69,4 +71,4 @@ class Call:
         self.is_unwanted = False
 
     def list_blobs(self) -> tuple[Blob, ...]:
-        return self.function.pickled.blobs + self.arguments.blobs
+        return self.function.pickled.blobs + self.arguments.blobs + self.state.blobs

@@ -6,6 +6,7 @@ appends to `_waiting`, and `_calls` has a lock.
 
 import asyncio
 import concurrent.futures
+import mmap
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
@@ -16,13 +17,13 @@ from typing import Any
 from .._blocking import Client
 from .._calls.blobs import RecentBlobs
 from .._calls.outcomes import Outcome, load_outcome, show_notes, throw
-from .._calls.pickling import Pickled
 from .._calls.settler import Settler
+from .._calls.state import StateSender
 from .._calls.template import Template
 from .._errors import MesozooError
 from .._host.link import INITIALIZER_ID, split_records
 from .batches import Batcher
-from .calls import Call, PoolFuture
+from .calls import Call, Initializer, PoolFuture
 from .fleet import FULL_SECONDS, Fleet
 from .worker import End, Worker
 
@@ -37,14 +38,15 @@ class Dispatcher:
     def __init__(self, client: Client, template: Template) -> None:
         self.recent = RecentBlobs()
         # Set by the first submission.
-        self.initializer: Pickled | None = None
+        self.initializer: Initializer | None = None
+        self.states: StateSender | None = None
         # Creates the exception of every call, once the pool can run none.
         self.create_broken_error: Callable[[], BaseException] | None = None
         self._thread = client._thread
         self._template = template
         self._waiting: deque[Call] = deque()
         self._batcher = Batcher(self._waiting, template)
-        self._fleet = Fleet(client._cluster, template, self)
+        self._fleet = Fleet(client, template, self)
         self._settler = Settler()
         # The calls whose futures are not done.
         self._calls: dict[int, Call] = {}
@@ -173,12 +175,14 @@ class Dispatcher:
     def get_next(self) -> Call:
         return self._waiting[0]
 
-    def get_initializer(self) -> Pickled:
+    def get_initializer(self) -> Initializer:
         assert self.initializer
         return self.initializer
 
     def on_fleet_empty(self) -> None:
         self.recent.clear()
+        if self.states:
+            self.states.forget()
 
     def _on_woken(self) -> None:
         self._is_woken = False
@@ -227,7 +231,9 @@ class Dispatcher:
             call = worker.release(call_id)
             worker.answer_count += 1
             if not (bounds[0] and self._retry(call, _EXIT_RAISED)):
-                outcomes.append((call, partial(_load, call, worker, view, *bounds)))
+                pickled = view[bounds[1] : bounds[2]]
+                stored = worker.inbox.map_outcome(pickled) if worker.inbox else None
+                outcomes.append((call, partial(_load, call, worker, view, stored, *bounds)))
         self._post(outcomes)
 
     def _on_initializer_result(
@@ -248,12 +254,13 @@ class Dispatcher:
 
     def on_worker_ended(self, worker: Worker, end: End) -> None:
         calls = [worker.release(one) for one in list(worker.calls)]
-        if end.is_interruption and self._template.fields.get("requeue") is not False:
+        requeue = self._template.fields.get("requeue")
+        if (end.is_interruption and requeue is not False) or (end.is_ours and requeue):
             for call in calls:
                 call.losses += end.is_loss
             self.on_returned([call for call in calls if call.losses < _LOSSES_MAX])
             calls = [call for call in calls if call.losses >= _LOSSES_MAX]
-        elif len(calls) > 1:
+        elif len(calls) > 1 and not end.is_ours:
             for call in calls:
                 call.is_suspect = True
             return self.on_returned(calls)
@@ -305,14 +312,20 @@ def _load(
     call: Call,
     worker: Worker,
     records: memoryview,
+    stored: mmap.mmap | None,
     has_raised: bool,
     start: int,
     middle: int,
     end: int,
 ) -> Any:
-    if end > middle:
-        call.function.context.run(show_notes, records[middle:end])
-    return load_outcome(has_raised, records[start:middle], worker.task_id, worker.name_call(call))
+    try:
+        if end > middle:
+            call.function.context.run(show_notes, records[middle:end])
+        pickled = memoryview(stored) if stored else records[start:middle]
+        return load_outcome(has_raised, pickled, worker.task_id, worker.name_call(call))
+    finally:
+        if stored:
+            stored.madvise(mmap.MADV_REMOVE)
 
 
 def _fail_with(create_error: Callable[[Call], BaseException], call: Call) -> None:

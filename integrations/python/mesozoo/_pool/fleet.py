@@ -10,14 +10,14 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Protocol
 
-from .._calls.pickling import Pickled
+from .._blocking import Client
+from .._calls import deadlocks
 from .._calls.template import Template
-from .._cluster import Cluster
 from .._environment import resolve_directory
 from .._errors import MesozooError
 from .._waits import WaitReporter
 from . import lease, local
-from .calls import Call
+from .calls import Call, Initializer
 from .turns import WORKER_LABEL, Turns
 from .worker import End, Listener, Worker
 
@@ -36,7 +36,7 @@ _POLL_SECONDS = 0.01
 
 class Owner(Listener, Protocol):
     def get_next(self) -> Call: ...
-    def get_initializer(self) -> Pickled: ...
+    def get_initializer(self) -> Initializer: ...
     def on_worker_ended(self, worker: Worker, end: End) -> None: ...
     def on_fleet_empty(self) -> None: ...
     def fail_waiting(self, create_error: Callable[[Call], BaseException]) -> None: ...
@@ -44,7 +44,8 @@ class Owner(Listener, Protocol):
 
 
 class Fleet:
-    def __init__(self, cluster: Cluster, template: Template, owner: Owner) -> None:
+    def __init__(self, client: Client, template: Template, owner: Owner) -> None:
+        cluster = client._cluster
         # The oldest first.
         self.workers: dict[Worker, asyncio.Task[None]] = {}
         # The calls that wait for a retry.
@@ -54,7 +55,7 @@ class Fleet:
         self._settings = _build_settings(template)
         self._start_attempts: int = template.fields["retry"].get("attempts", 1)
         self._owner = owner
-        self._lease = lease.Lease(cluster)
+        self._lease = lease.Lease(cluster, client._connector)
         self._turns = Turns(cluster)
         self._waiting_count = 0
         self._failed_starts = 0
@@ -116,7 +117,7 @@ class Fleet:
         try:
             end = await worker.run(partial(self._submit, name))
         except MesozooError as error:
-            end = End("lost", f"has lost its worker: {error}")
+            end = End("lost", f"has lost its worker: {error}", is_ours=True)
             create_error = partial(_repeat, error)
         except BaseException as error:
             closed = MesozooError("BAD_REQUEST", "the client has been closed: create another pool")
@@ -128,7 +129,7 @@ class Fleet:
         if worker.ready_at:
             self._failed_starts = 0
             self._owner.on_worker_ended(worker, end or End("killed", "was stopped"))
-        elif end and not end.is_interruption:
+        elif end and (create_error or not (end.is_interruption or end.is_ours)):
             self._on_failed_start(create_error or partial(end.to_error, worker=worker))
         self._owner.advance()
 
@@ -186,16 +187,21 @@ class Fleet:
     async def _watch_cluster(self) -> None:
         """Yields to others who wait, and says why we wait. An outage delays only this."""
         reporter = WaitReporter(self._cluster)
+        detector = deadlocks.DeadlockDetector(self._cluster)
         while True:
             await asyncio.sleep(_TICK_SECONDS)
             workers = [worker for worker in self.workers if not worker.is_retiring]
             if any(worker.ready_at for worker in workers):
                 reporter = WaitReporter(self._cluster)
+                detector = deadlocks.DeadlockDetector(self._cluster)
                 with suppress(MesozooError):
                     await self._yield_if_due(min(worker.turn_starts_at for worker in workers))
             elif workers and workers[0].task_id:
                 check = reporter.check(workers[0].task_id)
                 await asyncio.create_task(check, context=self._context.copy())
+                if await detector.check(workers[0].task_id) and workers[0].is_waiting:
+                    end = End("deadlock", deadlocks.PROBLEM)
+                    self._owner.fail_waiting(partial(end.to_error, worker=workers[0]))
 
     async def _yield_if_due(self, started: float) -> None:
         ours = {worker for worker in self.workers if worker.is_queued}

@@ -1,10 +1,11 @@
-"""Hands large blobs to the workers on this host through memory, which all of them then share.
+"""Exchanges large blobs and results with the workers on this host through memory.
 
 Such a worker opens a memfd of this process by its path in /proc. The kernel allows that only to
 the same account. Whether it works, which a container or another host prevents, the worker finds
 out from the name of a *probe*.
 """
 
+import mmap
 import os
 import secrets
 import sys
@@ -13,6 +14,7 @@ from contextlib import suppress
 from functools import cache
 
 from .._calls.blobs import Blob
+from .._host.link import STORED
 
 # Each takes a descriptor, and smaller ones travel in a few milliseconds.
 _BYTES_MIN = 8 * 1024 * 1024
@@ -40,6 +42,28 @@ def publish(blob: Blob) -> str | None:
                 file.write(blob.data)
             _paths[blob] = _to_path(descriptor)
     return _paths.get(blob)
+
+
+class Inbox:
+    """Where one worker puts large results. It is ours, so that they outlast the worker."""
+
+    def __init__(self, descriptor: int) -> None:
+        self.path = _to_path(descriptor)
+        self._descriptor = descriptor
+        weakref.finalize(self, os.close, descriptor).atexit = False
+
+    @classmethod
+    def create(cls) -> Inbox | None:
+        with suppress(OSError):
+            return cls(_create_memfd(f"mesozoo-{secrets.token_hex(16)}"))
+        return None
+
+    def map_outcome(self, pickled: memoryview) -> mmap.mmap | None:
+        """Returns None if this is the pickle itself. `MADV_REMOVE` frees the memory."""
+        if pickled[0] != 0:
+            return None
+        offset, size = STORED.unpack(pickled)
+        return mmap.mmap(self._descriptor, size, offset=offset, trackfd=False)
 
 
 def _create_memfd(name: str) -> int:

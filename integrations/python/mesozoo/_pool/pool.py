@@ -12,18 +12,16 @@ from typing import Any, overload
 
 from .._calls import interrupts, pickling
 from .._calls.base import BaseExecutor, to_deadline
-from .._calls.blobs import Blob
 from .._calls.futures import MapIterator, iterate
-from .._calls.modules import take_snapshot
-from .._errors import refuse_argument
-from .._types.requests import Retry
+from .._calls.limits import check_call_settings
+from .._calls.state import State
 from .._values import Duration
 from .calls import Call, Function, PoolFuture
 from .dispatcher import Dispatcher
 
 # A map hands its calls over in parts, so that workers begin while it still pickles.
 _CALLS_PER_PART = 256
-_RETRY_MINIMUMS = {"attempts": 1, "backoffFactor": 1, "delaySeconds": 0, "maxDelaySeconds": 0}
+_ROOTS_MAX = 64
 
 _dispatchers = weakref.WeakSet[Dispatcher]()
 
@@ -35,8 +33,10 @@ class Pool(BaseExecutor[Dispatcher]):
     for calls that must outlive it, take `Executor`.
     """
 
+    def _check_settings(self) -> None:
+        check_call_settings(self._template.fields)
+
     def _create_tracker(self) -> Dispatcher:
-        _check_call_settings(self._template.fields)
         dispatcher = Dispatcher(self._client, self._template)
         _dispatchers.add(dispatcher)
         return dispatcher
@@ -45,7 +45,8 @@ class Pool(BaseExecutor[Dispatcher]):
         self, fn: Callable[Arguments, Value], /, *args: Arguments.args, **kwargs: Arguments.kwargs
     ) -> Future[Value]:
         """Only pickles, and does not wait for the cluster. Any failure is the future's."""
-        [future] = self._submit(_Submission(self, fn), [partial(pickling.dump_call, args, kwargs)])
+        dump = partial(pickling.dump_call, args, kwargs, self._states.style)
+        [future] = self._submit(_Submission(self, fn), [dump])
         return future
 
     @overload
@@ -88,18 +89,20 @@ class Pool(BaseExecutor[Dispatcher]):
             raise ValueError("buffersize must be None or > 0")
         until = to_deadline(timeout)
         submission = _Submission(self, fn)
+        style = self._states.style
         items = zip(*iterables, strict=False)
         futures: list[PoolFuture[Value]] = []
         with interrupts.cancel_on_interrupt(self._tracker):
             calls = list(islice(items, buffersize))
-            dump = pickling.MapPickler(calls).dump
+            dump = pickling.MapPickler(calls, style).dump
             for start in range(0, len(calls), _CALLS_PER_PART):
                 part = calls[start : start + _CALLS_PER_PART]
                 futures += self._submit(submission, [partial(dump, args) for args in part])
         if buffersize is None:
             return MapIterator(futures, len(futures), until, is_own=True)
         more = (
-            self._submit(submission, [partial(pickling.dump_call, one, {})])[0] for one in items
+            self._submit(submission, [partial(pickling.dump_call, one, {}, style)])[0]
+            for one in items
         )
         return iterate(deque(futures), until, True, more)
 
@@ -133,37 +136,33 @@ class _Submission:
         self._dispatcher = dispatcher = pool._tracker
         if dispatcher.create_broken_error:
             raise dispatcher.create_broken_error()
+        self._states = states = dispatcher.states = pool._states
+        self._callable = function
+        self._function: Function | None = None
+        self._state: State | None = None
+        self._roots: dict[int, object] = {}
         # By now the script has defined what the initializer refers to.
         if dispatcher.initializer is None:
             template = pool._template
-            dispatcher.initializer = pickling.dump([template.initializer, template.initargs])
-        self._imports = dispatcher.initializer.imports
-        self._callable = function
-        self._function: Function | None = None
-        self._snapshot: Blob | None = None
+            pickled = pickling.dump([template.initializer, template.initargs], states.style)
+            dispatcher.initializer = (states.take(pickled.roots, pickled.imports), pickled)
+        self._imports = dispatcher.initializer[1].imports
 
     def create_call(self, dump: Callable[[], pickling.Pickled]) -> Call:
         """Raises pickle's errors."""
         arguments = dump()
-        if self._function is None or not arguments.imports <= self._imports:
-            self._function = self._function or Function(self._callable)
-            self._imports = self._imports.union(self._function.pickled.imports, arguments.imports)
-            self._snapshot = take_snapshot(self._imports)
-        return Call(self._dispatcher, self._function, arguments, self._snapshot)
-
-
-def _check_call_settings(fields: Any) -> None:
-    """The cluster does not see these fields, and so cannot refuse them."""
-    retry = fields["retry"]
-    if unknown := retry.keys() - Retry.__annotations__.keys():
-        raise refuse_argument(f"retry.{unknown.pop()}", "there is no such field")
-    if not isinstance(retry.get("nonRetryableExitCodes", []), list):
-        raise refuse_argument("retry.nonRetryableExitCodes", "expected a list")
-    for name, least in _RETRY_MINIMUMS.items():
-        if not isinstance(value := retry.get(name, least), int | float) or value < least:
-            raise refuse_argument(f"retry.{name}", f"expected a number from {least}")
-    if not isinstance(value := fields.get("timeoutSeconds", 1), int | float) or value <= 0:
-        raise refuse_argument("timeoutSeconds", "expected a number above 0")
+        if self._function is None:
+            self._function = Function(self._callable, self._states)
+            self._imports |= self._function.pickled.imports
+        is_new = arguments.roots and any(id(root) not in self._roots for root in arguments.roots)
+        if self._state is None or is_new or not arguments.imports <= self._imports:
+            # Each item of a map may have a function of its own.
+            kept = list(self._roots.values()) if len(self._roots) < _ROOTS_MAX else []
+            roots = [*kept, *self._function.pickled.roots, *arguments.roots]
+            self._roots = {id(root): root for root in roots}
+            self._imports |= arguments.imports
+            self._state = self._states.take(roots, self._imports)
+        return Call(self._dispatcher, self._function, arguments, self._state)
 
 
 @atexit.register

@@ -7,6 +7,7 @@ and so tells us that the calls are not to blame.
 import asyncio
 import marshal
 import math
+import os
 import time
 import weakref
 from collections.abc import Awaitable, Callable, Sequence
@@ -17,14 +18,13 @@ from typing import Any, Protocol, cast
 from .._attachment import Attachment, Channel, create_pauses
 from .._calls.blobs import Blob
 from .._calls.outcomes import explain_failure, parse_report
-from .._calls.pickling import Pickled
 from .._cluster import Cluster
 from .._errors import CallError, CallFailure, MesozooError
 from .._host.link import SOCKET_NAME, Link
 from .._types.replies import Task
 from .._waits import has_ended
 from . import local
-from .calls import Call
+from .calls import Call, Initializer
 
 _BLOB_PART_BYTES = 1024 * 1024
 # So many connections that fail at once, because the worker does not listen yet, precede a look at
@@ -47,6 +47,8 @@ class End:
     is_interruption: bool = False
     # Its host has crashed, which a call may have caused.
     is_loss: bool = False
+    # This process has lost its lease or its login, which is no reason to repeat a call.
+    is_ours: bool = False
     exit_code: int | None = None
 
     def to_error(self, call: Call, worker: Worker) -> CallError:
@@ -63,7 +65,7 @@ class Listener(Protocol):
 
 
 class Worker:
-    def __init__(self, cluster: Cluster, listener: Listener, initializer: Pickled) -> None:
+    def __init__(self, cluster: Cluster, listener: Listener, initializer: Initializer) -> None:
         self.task_id = ""
         self.number = 0
         self.created_at = time.monotonic()
@@ -86,9 +88,10 @@ class Worker:
         # Those that are sent and not answered, and how long they are expected to take.
         self.calls: dict[int, Call] = {}
         self.load_seconds = 0.0
+        self.inbox: local.Inbox | None = None
         self._cluster = cluster
         self._listener = listener
-        self._initializer: Pickled | None = initializer
+        self._initializer: Initializer | None = initializer
         self._link = Link()
         self._attachment: Attachment | None = None
         self._channel: Channel | None = None
@@ -118,18 +121,19 @@ class Worker:
         """The calls must have the same snapshot."""
         self.send_drops()
         if self._initializer:
-            self._send_blobs(self._initializer.blobs)
-            self._link.send(("initializer", self._initializer.wire))
+            state, pickled = self._initializer
+            self._send_blobs(state.blobs + pickled.blobs)
+            self._link.send(("initializer", state.wire, pickled.wire))
             self._initializer = None
             self._first_batch_at, self.turn_starts_at = time.monotonic(), math.inf
-        if snapshot := calls[0].snapshot:
+        if snapshot := calls[0].state.snapshot:
             self._send_blobs([snapshot])
         for call in calls:
             self._send_blobs(call.list_blobs())
             self.calls[call.id] = call
             self.load_seconds += call.seconds
             call.worker = self
-        wires = [(call.function.pickled.wire, call.arguments.wire) for call in calls]
+        wires = [(one.state.wire, one.function.pickled.wire, one.arguments.wire) for one in calls]
         message = ("batch", [call.id for call in calls], snapshot and snapshot.name)
         self._send(message, marshal.dumps(wires))
 
@@ -250,12 +254,15 @@ class Worker:
             problem = f"was interrupted: {cause}" if cause else "was interrupted"
             return End("lost", problem, "", True, bool(requeue and "loss" in requeue))
         reason = task.get("reason")
+        if reason == "REASON_LEASE_ENDED":
+            problem = "was lost, because the lease of its pool has ended"
+            return End("lost", f"{problem}; with requeue=True it would run again", is_ours=True)
         # The time limit of a role is for the task, and earlier calls have used a part of it.
         is_too_old = reason == "REASON_MAX_COMPLETION_TIME_REACHED" and self.answer_count > 0
         report = parse_report(task["attempt"].get("report", "") if "attempt" in task else "")
         return End(
             *await explain_failure(self._cluster, task, report),
-            is_interruption=is_too_old or reason == "REASON_LEASE_ENDED",
+            is_interruption=is_too_old,
             exit_code=task.get("exitCode"),
         )
 
@@ -301,6 +308,9 @@ class Worker:
                 listener.on_late(self, self.release(call_id))
             case ("ready", seconds, is_local):
                 self._is_local = is_local
+                if is_local and (inbox := local.Inbox.create()):
+                    self.inbox = inbox
+                    self._link.send(("inbox", inbox.path, os.readlink(inbox.path)))
                 assert self._attachment
                 self._attempt_id = self._attachment.attempt_id
                 self.is_queued = self.is_waiting = False

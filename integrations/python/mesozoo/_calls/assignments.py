@@ -1,0 +1,163 @@
+"""Tells which variables of the user's own modules the program has set since their import.
+
+The others must not be sent: `DEVICE = find_gpu()` is meant for the host that imports the module.
+Python keeps no record of assignments, so this reads the sources.
+"""
+
+import ast
+import linecache
+import sys
+import warnings
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import lru_cache
+
+from .modules import list_sources
+from .pickling import is_scalar
+from .script import read_source
+
+_MUTATORS = frozenset(
+    "add append clear discard extend insert pop remove setdefault update __setitem__".split()
+)
+
+
+class Source:
+    """`is_script` makes any method that is called for its effect count as a change."""
+
+    def __init__(self, text: str | bytes, is_script: bool) -> None:
+        # By a variable's name: the functions that change it, with "" for the top level.
+        self.changers: dict[str, set[str]] = {}
+        # The variables that the top level binds only once, to a literal.
+        self.literals: dict[str, object] = {}
+        # The changed names that may be those of another module, and those that paths begin with.
+        self.foreign: set[str] = set()
+        self.roots: set[str] = set()
+        self._is_script = is_script
+        # By a name that an import binds: its name in its own module.
+        self._imports: dict[str, str] = {}
+        self._bindings = Counter[str]()
+        with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):
+            self._visit(tree := ast.parse(text), "")
+            for statement in tree.body:
+                self._record_literal(statement)
+        self.foreign.update(self._imports[name] for name in self.roots & self._imports.keys())
+
+    def _visit(self, node: ast.AST, function: str) -> None:
+        changed: list[str] = []
+        match node:
+            case ast.FunctionDef(name) | ast.AsyncFunctionDef(name):
+                function = function or name
+            case ast.alias(name, alias):
+                self._imports[alias or name] = name.rpartition(".")[2]
+            case ast.Name(name, ast.Store()) if not function:
+                self._bindings[name] += 1
+            case ast.Global(names):
+                changed = names
+            case ast.Attribute(ctx=ast.Store()) | ast.Subscript(ctx=ast.Store() | ast.Del()):
+                changed = self._record_path(node)
+            case ast.Call(ast.Name("setattr"), [owner, *_]):
+                changed = self._record_path(owner)
+                self.foreign.update(f"{self._imports.get(name, name)}.*" for name in changed)
+            case ast.Call(ast.Attribute(owner, method)) if method in _MUTATORS:
+                changed = self._record_path(owner)
+            case ast.Expr(ast.Call(ast.Attribute(owner))) if self._is_script:
+                changed = self._record_path(owner)
+        for name in changed:
+            self.changers.setdefault(name, set()).add(function)
+        for child in ast.iter_child_nodes(node):
+            self._visit(child, function)
+
+    def _record_path(self, node: ast.expr) -> list[str]:
+        """Returns `a`, `b` and `c` for `a.b[0].c`, and nothing for an attribute of `self`."""
+        names: list[str] = []
+        while isinstance(node, ast.Attribute | ast.Subscript):
+            names += [node.attr] if isinstance(node, ast.Attribute) else []
+            node = node.value
+        roots = [node.id] if isinstance(node, ast.Name) else []
+        if roots == ["self"]:
+            return []
+        self.foreign.update(names)
+        self.roots.update(roots)
+        return names + roots
+
+    def _record_literal(self, statement: ast.stmt) -> None:
+        match statement:
+            case ast.Assign([ast.Name(name)], value) | ast.AnnAssign(ast.Name(name), _, value):
+                if value and self._bindings[name] == 1:
+                    with suppress(ValueError, TypeError):
+                        self.literals[name] = ast.literal_eval(value)
+
+
+@lru_cache(4096)
+def _parse(text: str | bytes, is_script: bool) -> Source:
+    return Source(text, is_script)
+
+
+class Assignments:
+    """For one submission. `reached` has the functions that its calls may run, by their modules."""
+
+    def __init__(self, reached: dict[str, set[str]]) -> None:
+        self._reached = reached
+        self._sources = list_sources()
+        self._by_script, roots = _list_changes(tuple(_list_script_texts()))
+        main = vars(sys.modules["__main__"])
+        # The objects that the script changes under a name of its own.
+        self._changed_ids = {id(main[name]) for name in roots if not is_scalar(main.get(name))}
+
+    def is_set(self, module: str, owner: str, name: str, value: object) -> bool:
+        """`owner` names the class or function whose attribute it is, or is empty."""
+        if (
+            name in self._by_script
+            or f"{(owner or module).rpartition('.')[2]}.*" in self._by_script
+        ):
+            return True
+        if id(value) in self._changed_ids:
+            return True
+        if (text := self._sources.texts.get(module)) is None:
+            return False
+        source = _parse(text, False)
+        changers = source.changers.get(name, set())
+        # What the calls change themselves, such as a cache or a flag, belongs to each process.
+        if not changers.isdisjoint(self._reached.get(module, ())):
+            return False
+        if not owner and name in source.literals:
+            return not _is_same(value, source.literals[name])
+        return bool(changers - {""}) or any(one != module for one in self._find_changers(name))
+
+    def _find_changers(self, name: str) -> list[str]:
+        if name not in (found := self._sources.changers):
+            word, texts = name.encode(), self._sources.texts.items()
+            mentions = [(module, text) for module, text in texts if word in text]
+            found[name] = [one for one, text in mentions if name in _parse(text, False).foreign]
+        return found[name]
+
+
+@lru_cache(1)
+def _list_changes(texts: tuple[str, ...]) -> tuple[set[str], set[str]]:
+    sources = [_parse(text, True) for text in texts]
+    roots = {name for source in sources for name in source.roots}
+    return {name for source in sources for name in source.foreign}, roots
+
+
+def _list_script_texts() -> Iterator[str]:
+    """The script's file, IPython's cells, or the input of `python -c` and the prompt."""
+    main = vars(sys.modules["__main__"])
+    if path := main.get("__file__"):
+        yield read_source(path)
+    yield from main.get("_ih", ())
+    entries = list(getattr(linecache, "_interactive_cache", {}).values())
+    yield from {"".join(entry[2]) for entry in entries}
+
+
+def _is_same(value: object, literal: object) -> bool:
+    """`==` would take 1 for 1.0, and may call the user's code."""
+    if type(value) is not type(literal):
+        return False
+    if isinstance(value, dict) and isinstance(literal, dict):
+        return len(value) == len(literal) and all(
+            map(_is_same, value.items(), literal.items(), strict=True)
+        )
+    if isinstance(value, list | tuple) and isinstance(literal, list | tuple):
+        return len(value) == len(literal) and all(map(_is_same, value, literal, strict=True))
+    return value == literal

@@ -1,0 +1,48 @@
+"""Limits, generated from protocol/ by `npm run generate -- python`."""
+
+from typing import Any
+
+SIZE_PATTERN = "^(\\d{1,15}(?:\\.\\d+)?|\\.\\d+) *(?:([kmgt])i?b?|(b))?$"
+SIZE_EXPECTED = "Expected a size such as 512 (MiB), 64m, 512Mi or 1.5g."
+# By field: its JSON schema.
+CALL_SETTINGS: dict[str, Any] = {
+    "retry": {
+        "type": "object",
+        "properties": {
+            "attempts": {
+                "type": "integer",
+                "minimum": 1,
+                "maximum": 100
+            },
+            "delaySeconds": {
+                "type": "number",
+                "minimum": 0,
+                "maximum": 86400
+            },
+            "backoffFactor": {
+                "type": "number",
+                "minimum": 1,
+                "maximum": 100
+            },
+            "maxDelaySeconds": {
+                "type": "number",
+                "minimum": 0,
+                "maximum": 86400
+            },
+            "nonRetryableExitCodes": {
+                "maxItems": 255,
+                "type": "array",
+                "items": {
+                    "type": "integer",
+                    "minimum": 1,
+                    "maximum": 255
+                }
+            }
+        }
+    },
+    "timeoutSeconds": {
+        "type": "number",
+        "exclusiveMinimum": 0,
+        "maximum": 31536000
+    }
+}
