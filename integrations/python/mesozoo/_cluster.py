@@ -91,9 +91,12 @@ class Cluster(Requester):
         """Sends the task as the request, or as the field `task` of the `envelope`."""
         if here or "cwd" in task:
             task = {**task, "cwd": resolve_directory(task.get("cwd", ""))}
-        marker = Marker(task["cwd"]) if here else None
-        if marker:
-            task = {**inherit_environment(task, has_trace=bool(headers)), "cwdMarker": marker.name}
+        marker = None
+        if here:
+            user = await self.request("user.get", {}, idempotent=True, retry_seconds=retry_seconds)
+            marker = Marker(task["cwd"])
+            task = inherit_environment(task, bool(headers), user.get("account"))
+            task["cwdMarker"] = marker.name
         request = task if envelope is None else {**envelope, "task": task}
         # A host may have yet to look for the marker, and its agent then removes it. That is also
         # possible if the outcome is unknown, because the task may exist.

@@ -49,9 +49,14 @@ def resolve_directory(path: str = "") -> str:
     return os.path.normpath(os.path.join(current, path))
 
 
-def inherit_environment(request: Mapping[str, Any], has_trace: bool) -> dict[str, Any]:
-    """Returns the request with this process's variables and umask. Its own fields win."""
-    account = request.get("user")
+def inherit_environment(
+    request: Mapping[str, Any], has_trace: bool, owner_account: str | None
+) -> dict[str, Any]:
+    """Returns the request with this process's variables and umask. Its own fields win.
+
+    `owner_account` is the one that the user's tasks run as, or None for their agent's own.
+    """
+    account = request.get("user", owner_account)
 
     def is_inherited(name: str) -> bool:
         # An inherited TRACEPARENT would override the one that the caller has given.
