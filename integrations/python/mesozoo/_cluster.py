@@ -183,20 +183,34 @@ class Cluster(Requester):
 
     async def _list_elements(self, task: Task) -> dict[int | None, str]:
         """Returns the ids by index. A task that is no array has itself, under None."""
-        if (array := task["request"].get("array")) is None:
+        if "array" not in task["request"]:
             return {None: task["taskId"]}
         elements: dict[int, str] = {}
-        if earlier_id := task["request"].get("labels", {}).get("retryOf"):
+        for run in await self._list_runs(task):
+            elements |= _list_own_elements(run)
+        return {index: elements[index] for index in sorted(elements)}
+
+    async def _list_runs(self, task: Task) -> list[Task]:
+        """Returns the first run of a retry, and all retries of it up to this one, oldest first.
+
+        A retry skips the elements that another has taken, so its own ancestors are not enough.
+        """
+        first = task
+        while earlier_id := _get_earlier_id(first):
             earlier = await self.get(earlier_id)
             # `retryOf` is only a label. Falling numbers rule out a cycle.
-            if earlier["number"] < task["number"] and earlier["owner"] == task["owner"]:
-                found = await self._list_elements(earlier)
-                elements = {index: found[index] for index in found if index is not None}
-        for part in array.get("indices", f"1-{len(array.get('values', []))}").split(","):
-            first, last, step = re.findall(r"(\d+)(?:-(\d+)(?::(\d+))?)?", part)[0]
-            for index in range(int(first), int(last or first) + 1, int(step or 1)):
-                elements[index] = f"{task['taskId']}_{index}"
-        return {index: elements[index] for index in sorted(elements)}
+            if earlier["number"] >= first["number"] or earlier["owner"] != task["owner"]:
+                break
+            first = earlier
+        if first is task:
+            return [task]
+        runs = {first["taskId"]: first}
+        found = self.tasks(name=first["name"], since_ms=first["submittedAtMs"])
+        for run in sorted([run async for run in found], key=lambda run: run["number"]):
+            is_retry = run["owner"] == task["owner"] and _get_earlier_id(run) in runs
+            if is_retry and run["number"] < task["number"]:
+                runs[run["taskId"]] = run
+        return [*runs.values(), task]
 
     async def position(self) -> str:
         """Returns the position of the latest end. A new consumer stores it before it submits."""
@@ -457,3 +471,22 @@ def connect(
 
 def _create_key() -> str:
     return f"mesozoo-auto/{secrets.token_hex(16)}"
+
+
+def _get_earlier_id(task: Task) -> str:
+    """Returns the id of the task or array that this one retries, or an empty text."""
+    return re.sub(r"_\d+$", "", task["request"].get("labels", {}).get("retryOf", ""))
+
+
+def _list_own_elements(run: Task) -> dict[int, str]:
+    """Returns the ids of the elements that one run of an array has, by index."""
+    if (array := run["request"].get("array")) is None:
+        # The retry of a single element is a plain task, which has its index in its environment.
+        index = run["request"].get("env", {}).get("MESOZOO_INDEX", "")
+        return {int(index): run["taskId"]} if index.isdecimal() else {}
+    elements: dict[int, str] = {}
+    for part in array.get("indices", f"1-{len(array.get('values', []))}").split(","):
+        first, last, step = re.findall(r"(\d+)(?:-(\d+)(?::(\d+))?)?", part)[0]
+        for number in range(int(first), int(last or first) + 1, int(step or 1)):
+            elements[number] = f"{run['taskId']}_{number}"
+    return elements

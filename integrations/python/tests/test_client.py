@@ -131,6 +131,16 @@ class ClientTest(unittest.TestCase):
             [(3, 0), (10, 0), (20, 0), (30, 0)],
         )
 
+    def test_results_of_a_retry_include_the_elements_that_it_skipped(self) -> None:
+        array = self.client.submit(
+            name="skips", command="[ -e repaired ]", cwd=self.directory, array={"indices": "1-3"}
+        )
+        self.client.wait(array)
+        (self.directory / "repaired").touch()
+        self.client.wait(self.client.retry(f"{array}_2"))
+        results = self.client.results(self.client.retry(array))
+        self.assertEqual([end["exitCode"] for end in results], [0, 0, 0])
+
     def test_a_wait_says_why(self) -> None:
         task = self.client.submit(name="huge", command="true", resources={"cpus": 9999})
         self.addCleanup(self.client.kill, task)
