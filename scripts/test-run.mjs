@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { compileCache, root } from '../cli/launcher/install.mjs';
-import { readCpuSeconds, readHostCpuSeconds } from './cpu-time.mjs';
+import { readCpuSeconds, readHostCpuSeconds } from '../tests/support/cpu-time.mjs';
 import { killLeftoverProcesses, runMarker } from './leftover-processes.mjs';
 
 /** The summary omits the files that take less, which are most of the quick tier. */

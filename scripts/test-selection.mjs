@@ -18,6 +18,8 @@ export const EACH_CHANGE = [
   // Scenarios that need other settings or more agents.
   ...['files', 'secrets', 'task-outputs', 'user-isolation'].map((name) => `tests/cluster/${name}.`),
   'tests/cluster/slurm/commands.',
+  'tests/cluster/whole-results.',
+  'tests/python/no-cluster.',
   'tests/cluster/join-leave.',
   'tests/operations/backup.',
   'tests/operations/upgrade/drill.',

@@ -1,7 +1,7 @@
 /** A Vitest set-up file: appends each test file's times to the list that scripts/test-run.mjs names. */
 import { appendFileSync } from 'node:fs';
 import { aroundAll, expect } from 'vitest';
-import { readCpuSeconds } from '../../scripts/cpu-time.mjs';
+import { readCpuSeconds } from './cpu-time.mjs';
 
 function readTimes() {
   const { own, children } = readCpuSeconds('self');
