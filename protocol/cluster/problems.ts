@@ -47,7 +47,8 @@ export const problemCodes = {
   CLOCK_SKEW: "A host's clock differs from the others.",
   CERTIFICATE_EXPIRING: 'A certificate expires soon, or has expired.',
   INSTALLATION_MISSING: 'Node or mesozoo was removed under a running host.',
-  SERVER_FAILING: 'A server keeps exiting, or has lost its supervisor or its data directory.',
+  SERVER_FAILING:
+    'A server keeps exiting, has lost its supervisor or its data directory, or can lose messages.',
 
   CLOCK_UNTRUSTED: "The leading master's clock has jumped, so nothing expires by it yet.",
 

@@ -5,6 +5,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { SessionCredentials } from '#actors/client/contract.ts';
+import type { HostFinding } from '#protocol/cluster/host-report.ts';
 import { DEFAULT_DNS_PORT } from '#protocol/services/catalog.ts';
 import { getPortShare } from '#runtime/agent/host/host-resources.ts';
 import { REQUEUE_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
@@ -164,6 +165,10 @@ export class Cluster {
    */
   async configureNats(name: string, section: NatsSection): Promise<void> {
     await this.natsServers?.configure(name, section);
+  }
+
+  inspectNats(): HostFinding[] {
+    return this.natsServers?.inspect() ?? [];
   }
 
   /** Restarts all children of one kind, one at a time, with fresh arguments. Tasks keep running. */

@@ -3,6 +3,7 @@
  * about hosts; the controller is loaded on the first such request.
  */
 
+import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { isAgentOnHost } from '#protocol/agents/agent-ids.ts';
@@ -15,7 +16,11 @@ import type { UpOptions } from '../config/options.ts';
 import type { Reconciler } from '../core/reconciler.ts';
 import type { Reporter } from '../core/reporter.ts';
 import type { LoginManager } from '../logins/login-manager.ts';
-import { ensureMultiHostNatsServer, type NatsServer } from '../nats/nats-server.ts';
+import {
+  describeMultiHostRisk,
+  type NatsServer,
+  requireCurrentNatsServer,
+} from '../nats/nats-server.ts';
 import { findRunningNatsServer } from '../nats/running-server.ts';
 import type { TreeSession } from '../nats/tree-session.ts';
 import { AddressMonitor } from './address-monitor.ts';
@@ -293,11 +298,18 @@ export class LocalHost {
   /** The first routes restart nats-server. After them, the running one stays. */
   private async prepareNatsServer(): Promise<NatsServer> {
     this.requireOwnNats();
+    const refusal = `the host ${hostname()} cannot invite another`;
     const running = this.routes && findRunningNatsServer(this.data);
+    const risk = running && describeMultiHostRisk(running);
+    if (risk !== undefined)
+      throw new MesozooError('MISSING_PROGRAM', `${refusal}, because its ${risk}`);
     if (running !== undefined) return running;
-    this.multiHostNatsServer ??= ensureMultiHostNatsServer((step) =>
+    // Invitations share a download. A later one finds the program that the operator has brought.
+    this.multiHostNatsServer ??= requireCurrentNatsServer(refusal, (step) =>
       this.reporter.progress(`${step} …`),
-    );
+    ).finally(() => {
+      this.multiHostNatsServer = undefined;
+    });
     return this.multiHostNatsServer;
   }
 

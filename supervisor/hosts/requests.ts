@@ -9,7 +9,6 @@ import { limits } from '#protocol/core/limits.ts';
 import { createSubjects, queues } from '#protocol/nats/subjects.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import type { Reporter } from '../core/reporter.ts';
-import { describeMultiHostRisk, type NatsServer } from '../nats/nats-server.ts';
 import type { HostController } from './controller.ts';
 import type { Enrollment } from './model/enrollment.ts';
 
@@ -21,11 +20,8 @@ export interface HostRequestDeps {
   enrollment(): Enrollment | undefined;
   hasController(): boolean;
   loadController(): Promise<HostController>;
-  /**
-   * Resolves with the nats-server that will route to an invited host. Rejects with MISSING_PROGRAM
-   * with an external one.
-   */
-  prepareServer(): Promise<NatsServer>;
+  /** Rejects with MISSING_PROGRAM unless an own nats-server is fit to route to an invited host. */
+  prepareServer(): Promise<unknown>;
 }
 
 export function serveHostRequests(deps: HostRequestDeps): void {
@@ -49,13 +45,12 @@ async function handleRequest(deps: HostRequestDeps, { payload, reply }: Delivery
   // Counted from here, like the master's deadline.
   const timeout = AbortSignal.timeout(limits.invitePackingWaitMs);
   try {
-    const server = name === 'invite' ? await deps.prepareServer() : undefined;
+    if (name === 'invite') await deps.prepareServer();
     const isAlone = name === 'list' && !deps.hasController();
     const result = isAlone
       ? EMPTY_HOST_LIST
       : await (await deps.loadController())[name](request, timeout);
-    const warning = server && describeMultiHostRisk(server);
-    publishReply(transport, reply, encode({ ...result, ...(warning && { warning }) }, 'msgpack'));
+    publishReply(transport, reply, encode(result, 'msgpack'));
   } catch (thrown) {
     const isExpected = thrown instanceof MesozooError;
     if (!isExpected) reporter.warn((thrown as Error).stack ?? String(thrown));

@@ -31,6 +31,7 @@ interface Source {
 }
 
 const OLDEST_SUPPORTED = '2.9.0';
+export const LOSES_MESSAGES = 'can lose messages between hosts after a change of users or hosts';
 const ownPath = join(localBinDirectory, 'nats-server');
 const release: Source = { name: `nats-server ${NATS_RELEASE}`, unpack: unpackRelease };
 
@@ -45,7 +46,10 @@ export async function ensureNatsServer(progress: Progress): Promise<NatsServer> 
       name: `the nats-server package with ${manager}`,
       unpack: (directory: string) => unpackPackage(manager, directory),
     }));
-  return findNatsServer() ?? install([...packages, release], progress);
+  return (
+    findNatsServer() ??
+    install([...packages, release], progress, ', or use a running server with --nats URL')
+  );
 }
 
 /** Like `ensureNatsServer`, but accepts no server with the reload faults. */
@@ -55,7 +59,22 @@ export async function ensureCurrentNatsServer(progress: Progress): Promise<NatsS
 }
 
 /**
- * For a server with routes to other hosts. A host that cannot download the release must still
+ * For a host that is about to get routes to others. Rejects with MISSING_PROGRAM, whose message
+ * begins with `refusal`.
+ */
+export async function requireCurrentNatsServer(
+  refusal: string,
+  progress: Progress,
+): Promise<NatsServer> {
+  const present = findNatsServer();
+  return ensureCurrentNatsServer(progress).catch((cause: Error) => {
+    const risk = present ? `, because its nats-server ${present.version} ${LOSES_MESSAGES}` : '';
+    throw new MesozooError('MISSING_PROGRAM', `${refusal}${risk}: ${cause.message}`, { cause });
+  });
+}
+
+/**
+ * For a host that has routes to others already. If it cannot download the release, it must still
  * start, so it then gets the server of `ensureNatsServer`, and `describeMultiHostRisk` applies.
  */
 export function ensureMultiHostNatsServer(progress: Progress): Promise<NatsServer> {
@@ -89,8 +108,8 @@ export function describeMultiHostRisk(server: NatsServer): string | undefined {
     quoteShellWordIfNeeded(fileURLToPath(new URL(path, import.meta.url))),
   );
   return (
-    `nats-server ${server.version} can lose messages between hosts after a change of users or hosts: ` +
-    `get ${NATS_RELEASE} with "${launcher} run ${script} --current" and restart the supervisor, on each host with a coord or master`
+    `nats-server ${server.version} ${LOSES_MESSAGES}: ` +
+    `get ${NATS_RELEASE} with "${launcher} run ${script} --current" or copy it to ${ownPath}, and restart the supervisor, on each host with a coord or master`
   );
 }
 
@@ -110,7 +129,11 @@ export async function assertPortFree(port: number): Promise<void> {
   );
 }
 
-async function install(sources: readonly Source[], progress: Progress): Promise<NatsServer> {
+async function install(
+  sources: readonly Source[],
+  progress: Progress,
+  alternative = '',
+): Promise<NatsServer> {
   const failures: string[] = [];
   for (const { name, unpack } of sources) {
     progress(`Downloading ${name}`);
@@ -126,8 +149,7 @@ async function install(sources: readonly Source[], progress: Progress): Promise<
   throw new MesozooError(
     'MISSING_PROGRAM',
     `cannot get nats-server:\n${failures.join('\n')}\n` +
-      `Copy the program from https://github.com/nats-io/nats-server/releases to ${ownPath} or the PATH, ` +
-      'or use a running server with --nats URL',
+      `Copy the program from https://github.com/nats-io/nats-server/releases to ${ownPath} or the PATH${alternative}`,
   );
 }
 

@@ -4,6 +4,7 @@
  */
 import { existsSync, rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { HostFinding } from '#protocol/cluster/host-report.ts';
 import { acceptsConnections } from '#runtime/basics/accepts-connections.ts';
 import type { Child } from '../children/child.ts';
 import { waitUntil } from '../core/wait.ts';
@@ -12,7 +13,9 @@ import {
   buildNatsServerCommand,
   findNatsServer,
   hasReloadFaults,
+  LOSES_MESSAGES,
   type NatsServer,
+  probeNatsServer,
 } from './nats-server.ts';
 
 const POLL_MS = 20;
@@ -44,6 +47,8 @@ export class NatsServers {
    * `endRevokedSubscriptions`), and a section that was applied between them could bring it back.
    */
   private readonly pendingSections = new Map<string, NatsSection>();
+  /** The program of the previous supervisor's server, which may be older than `server`. */
+  private adopted: NatsServer | undefined;
   private appliedRevision: string | undefined;
   private lastReload: Promise<void> = Promise.resolve();
 
@@ -76,6 +81,16 @@ export class NatsServers {
     for (const child of [this.inner, this.outer]) if (child?.isAdopted) child.signal('SIGHUP');
   }
 
+  /** Returns a finding while a server with the reload faults has routes. */
+  inspect(): HostFinding[] {
+    const { inner, outer } = this;
+    if (inner.isAdopted) this.adopted ??= probeNatsServer(`/proc/${inner.identity?.pid}/exe`);
+    const server = inner.isAdopted ? this.adopted : this.server;
+    if (outer === undefined || server === undefined || !hasReloadFaults(server)) return [];
+    const message = `nats-server ${server.version} ${LOSES_MESSAGES}`;
+    return [{ code: 'SERVER_FAILING', severity: 'warning', key: 'nats-version', message }];
+  }
+
   private async applyConfiguration(): Promise<void> {
     const { configuration, isRunning } = this.deps;
     for (const [name, section] of this.pendingSections) configuration.set(name, section);
@@ -93,7 +108,7 @@ export class NatsServers {
     if (!isRunning()) return void this.addOuter();
     const needsRestart = configuration.outer !== undefined && !this.innerHasRoutes;
     if (needsRestart) {
-      // The invitation that led to these routes has downloaded a better server, if it could.
+      // The invitation that led to these routes has found or downloaded a better server.
       if (hasReloadFaults(this.server)) this.server = findNatsServer() ?? this.server;
       await this.restart(this.inner);
     }

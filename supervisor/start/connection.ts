@@ -128,6 +128,7 @@ export class ClusterConnection {
       inspect: async (previous) => {
         const children = childKinds.flatMap((kind) => this.cluster.list(kind));
         const findings = children.flatMap((child) => child.inspect());
+        findings.push(...this.cluster.inspectNats());
         for (const use of listDisks(data)) findings.push(...(await inspectDisk(use, previous)));
         return findings;
       },

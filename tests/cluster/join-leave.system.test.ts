@@ -25,8 +25,10 @@ import { callJoinServer, fingerprintServer } from '#supervisor/hosts/join/reques
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import { getHostPorts } from '#supervisor/hosts/model/ports.ts';
 import type { HostRegistry } from '#supervisor/hosts/model/registry.ts';
-import { findNatsServer } from '#supervisor/nats/nats-server.ts';
+import { useLatestNats } from '../hosts/latest-nats.ts';
 import { reservePortOffset } from '../support/nats-server.ts';
+
+await useLatestNats();
 
 const entry = join(import.meta.dirname, '../../cli/launcher/mesozoo.mjs');
 const TIMEOUT_MS = 120_000;
@@ -264,10 +266,6 @@ test(
       const joined = await joinAs(name, await invite('--coord', '--master'));
       expect(joined.code, joined.all).toBe(0);
     }
-    const isOld = findNatsServer()!.version.startsWith('2.9.');
-    const warning = /nats-server 2\.9\.\d+ can lose messages.*--current/;
-    expect(warning.test(await operator('host', 'invite', '--json'))).toBe(isOld);
-    expect(warning.test((await mesozoo('doctor', '--data', getData('d').path)).out)).toBe(isOld);
     const coords = async () => (await listHosts()).map((host) => host.coords);
     await expect.poll(coords, SLOWLY).toEqual([[1], [], [4], [5]]);
     await expect.poll(() => readEnrollment(getData(agentHost))?.servers.length).toBe(3);

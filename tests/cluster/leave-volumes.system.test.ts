@@ -9,7 +9,10 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
+import { useLatestNats } from '../hosts/latest-nats.ts';
 import { reservePortOffset } from '../support/nats-server.ts';
+
+await useLatestNats();
 
 const entry = join(import.meta.dirname, '../../cli/launcher/mesozoo.mjs');
 const directory = mkdtempSync(join(tmpdir(), 'mesozoo-leave-'));

@@ -13,6 +13,15 @@ const directory = join(cache, `nats-${VERSION}-cli-${COMMAND_VERSION}`);
 export const latestNats = { path: join(directory, 'nats-server'), version: VERSION };
 export const natsCommandPath = join(directory, 'nats');
 
+/**
+ * For a test file that invites hosts, which Debian 12's nats-server is refused for. The clusters that
+ * it starts afterwards find the latest one on their PATH.
+ */
+export async function useLatestNats(): Promise<void> {
+  await ensureLatestNats();
+  process.env.PATH = `${directory}:${process.env.PATH}`;
+}
+
 export async function ensureLatestNats(): Promise<void> {
   if (existsSync(latestNats.path) && existsSync(natsCommandPath)) return;
   mkdirSync(directory, { recursive: true });

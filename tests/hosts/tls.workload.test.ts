@@ -7,8 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readCertificate } from '#runtime/net/tls/renewal.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
-import { ensureLatestNats } from './latest-nats.ts';
-import { natsPrograms } from './nats-programs.ts';
+import { latestNats } from './latest-nats.ts';
 import { type Host, Network } from './network.ts';
 
 const DATA = '/var/lib/mesozoo';
@@ -47,7 +46,6 @@ describe('TLS', { timeout }, () => {
   }
 
   beforeAll(async () => {
-    await ensureLatestNats();
     network = new Network(0);
     const env = { MESOZOO_CERTIFICATE_DAYS: '0.0004' };
     first = await network.add('first', { ...env, MESOZOO_HTTP_HOST: '0.0.0.0' });
@@ -57,7 +55,7 @@ describe('TLS', { timeout }, () => {
       const programs = {
         node: process.execPath,
         mesozoo: join(import.meta.dirname, '../../cli/launcher/mesozoo.mjs'),
-        'nats-server': natsPrograms[host === first ? 'debian' : 'latest'].path,
+        'nats-server': latestNats.path,
       };
       for (const [name, path] of Object.entries(programs))
         symlinkSync(path, host.path(`/usr/local/bin/${name}`));
@@ -146,7 +144,7 @@ urllib.request.urlopen("${url}", context=context)'`);
       expect(expiryMs).toBeGreaterThan(Date.now());
       expect(expiryMs).toBeLessThan(Date.now() + 35_000);
     }
-    // New connections to the client and route ports of both nats-server versions.
+    // New connections to the client and route ports of both hosts.
     const login = await first.runOk('mesozoo whoami --env');
     for (const [{ address }, other] of [
       [first, second],

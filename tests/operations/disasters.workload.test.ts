@@ -11,7 +11,10 @@ import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { isAlive, signalProcess } from '#supervisor/core/process-identity.ts';
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import { requestJson } from '../cluster/harness.ts';
+import { useLatestNats } from '../hosts/latest-nats.ts';
 import { openShell } from './shell.ts';
+
+await useLatestNats();
 
 const UP = 'mesozoo up --detach --no-example';
 const PATIENT = { timeout: 120_000, interval: 1000 };

@@ -5,7 +5,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { LOG_BYTES_MAX } from '#runtime/basics/log-file.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { isAlive, signalProcess } from '#supervisor/core/process-identity.ts';
+import { useLatestNats } from '../hosts/latest-nats.ts';
 import { openShell } from './shell.ts';
+
+await useLatestNats();
 
 const UP = 'mesozoo up --detach --no-example --coords 1 --masters 1 --log-level debug';
 const SUBMIT = 'mesozoo submit --cpus 0.1 -- echo works';

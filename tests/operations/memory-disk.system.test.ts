@@ -1,6 +1,9 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
+import { useLatestNats } from '../hosts/latest-nats.ts';
 import { openShell } from './shell.ts';
+
+await useLatestNats();
 
 const UP = 'mesozoo up --detach --no-example --coords 1 --masters 1 --agents 0';
 

@@ -2,8 +2,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { useLatestNats } from '../hosts/latest-nats.ts';
 import { getData } from './rotation/checks.ts';
 import { openShell } from './shell.ts';
+
+await useLatestNats();
 
 const UP = 'mesozoo up --detach --no-example --masters 1';
 

@@ -75,6 +75,14 @@ const HOST_SUITES = [
   ...['tests/workloads/mpi/two-hosts.', 'tests/workloads/spark/two-hosts.'],
   'tests/workloads/training/',
 ];
+/** These invite hosts on loopback or in Docker's networks, and so call `useLatestNats`. */
+const INVITING_SUITES = [
+  ...['tests/cluster/join-leave.', 'tests/cluster/leave-volumes.', 'tests/services/images/hosts.'],
+  ...['disasters.', 'host-faults.', 'memory-disk.', 'rotation/', 'secrets.', 'upgrade/faults.'].map(
+    (name) => `tests/operations/${name}`,
+  ),
+  'tests/workloads/kubernetes/guide.',
+];
 const JAVA_CLIENT_SUITES = [
   ...['c-client', 'java-client', 'kerberos/', 'libraries/', 'membership', 'observers'],
   ...['ours', 'recorded', 'sasl', 'support/', 'tls'],
@@ -192,11 +200,10 @@ const table = {
       ...['tests/cluster/first-start.', 'tests/cluster/guides.', 'tests/services/guide.'],
       'tests/docs/tutorials.',
       'tests/existing-nats/',
-      'tests/hosts/',
-      'tests/workloads/mpi/two-hosts.',
+      ...HOST_SUITES,
+      ...INVITING_SUITES,
       'tests/nats-sizes.',
       'tests/python/',
-      'tests/operations/rotation/rotation.w',
     ],
     explainMissing: explainMissingGo,
     download: ['the latest nats-server and nats, built with Go', ensureLatestNats],

@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { ServiceSummary } from '#protocol/services/service-views.ts';
 import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
-import { ensureNatsServer } from '#supervisor/nats/nats-server.ts';
+import { latestNats } from '../hosts/latest-nats.ts';
 import { type Host, Network } from '../hosts/network.ts';
 import { SERVICES } from '../services/stack/example.ts';
 import type { ClusterState } from './checks.ts';
@@ -214,10 +214,7 @@ export class SoakCluster {
     const host = await this.network.add(name, { ...ENV, ...(name === PROBED_HOST && probes) });
     symlinkSync(process.execPath, host.path('/usr/local/bin/node'));
     // A host has no route to a package mirror. It may also not see the real host's /usr/local.
-    copyFileSync(
-      (await ensureNatsServer(console.log)).path,
-      host.path('/usr/local/bin/nats-server'),
-    );
+    copyFileSync(latestNats.path, host.path('/usr/local/bin/nats-server'));
     await host.runOk(`set -e
       truncate -s 2G disk; mkfs.ext4 -q -m 0 -i 4096 disk; mount -o loop disk ${DISK}
       mkdir -p ${INSTALLATION}; tar -xzf ${this.archive} --strip-components 1 -C ${INSTALLATION}

@@ -69,6 +69,7 @@ async function joinCluster(
     settings,
     saved,
     contexts: clientContexts,
+    progress: (step) => terminal.progress(`${step} …`),
     configFile: resolveConfigPath(undefined, process.env)?.path,
   });
   terminal.success('joined', `the cluster at ${token.host}, as ${enrollment.name}`);

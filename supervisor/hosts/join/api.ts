@@ -36,6 +36,7 @@ export const joinApiRequests = {
     address: hostAddress,
     portOffset: z.int().min(0).max(30_000),
     portError: z.string().max(300).optional(),
+    lacksNatsServer: z.boolean().optional(),
   }),
   /**
    * Returns the host's status. With `knownDigest` it is a long poll that returns when the status

@@ -18,6 +18,11 @@ import { moveEntriesAside } from '../../config/mount-points.ts';
 import { probePort } from '../../config/port-probe.ts';
 import { claimForThisHost, type Settings, writeSettingsFile } from '../../config/settings.ts';
 import {
+  findNatsServer,
+  hasReloadFaults,
+  requireCurrentNatsServer,
+} from '../../nats/nats-server.ts';
+import {
   type ClientContexts,
   deriveHostName,
   type Enrollment,
@@ -41,6 +46,8 @@ export interface JoinOptions {
   /** The path of the command line's configuration file, if this account can have one. */
   readonly configFile: string | undefined;
   readonly contexts: ClientContexts;
+  /** Called before a download. */
+  readonly progress: (step: string) => void;
 }
 
 /** A reply can be lost, so the request is retried. The join server handles repeats idempotently. */
@@ -49,7 +56,7 @@ const RETRY_DELAY_MS = 1_000;
 
 /**
  * Joins the cluster; repeating it with the same token resumes. Rejects with WRONG_DATA_DIRECTORY
- * before the token is used, and with the errors of `callJoinServer`.
+ * or MISSING_PROGRAM before the token is used, and with the errors of `callJoinServer`.
  */
 export async function enroll(
   data: DataDirectory,
@@ -72,7 +79,7 @@ export async function enroll(
   if (existing?.hasLeft) writeSettingsFile(data, options.saved);
   const unlock = await lockForSupervisor(data);
   try {
-    const { reply, address, publicKey } = await requestJoin(data, token, options);
+    const { reply, address, publicKey } = await joinWithNatsServer(data, token, options);
     const { clusterId, id, name, coords, masters, account, status } = reply;
     const isTrusted = 'secrets' in reply;
     const enrollment: Enrollment = {
@@ -114,7 +121,25 @@ async function checkServerPorts({ portOffset }: JoinOptions): Promise<string | u
   return `a coord or master needs port ${taken.join(', ')} on this host: stop the process that uses it, or shift all ports with --port-offset 100`;
 }
 
-async function requestJoin(data: DataDirectory, token: JoinToken, options: JoinOptions) {
+/** Only the join server knows whether this host will run nats-server, so we download it on demand. */
+async function joinWithNatsServer(data: DataDirectory, token: JoinToken, options: JoinOptions) {
+  const present = findNatsServer();
+  try {
+    return await requestJoin(data, token, options, !present || hasReloadFaults(present));
+  } catch (error) {
+    if (!(error instanceof MesozooError && error.code === 'MISSING_PROGRAM')) throw error;
+  }
+  const refusal = 'the join token is still valid, but this host cannot run a coord or master';
+  await requireCurrentNatsServer(refusal, options.progress);
+  return requestJoin(data, token, options, false);
+}
+
+async function requestJoin(
+  data: DataDirectory,
+  token: JoinToken,
+  options: JoinOptions,
+  lacksNatsServer: boolean,
+) {
   const key = loadOrCreateKey(data);
   const publicKey = encodePublicKey(key);
   // Only the join server knows whether this host will need these ports, and they cannot change once
@@ -132,6 +157,7 @@ async function requestJoin(data: DataDirectory, token: JoinToken, options: JoinO
       proof: sign(null, buildProofPayload(token.secret), key).toString('base64url'),
       name: options.name ?? deriveHostName(hostname()),
       portError,
+      lacksNatsServer,
       isNameExplicit: options.name !== undefined,
     };
   };

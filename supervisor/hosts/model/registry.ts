@@ -143,6 +143,8 @@ export interface JoinRequest extends Omit<Server, 'id'> {
   readonly isNameExplicit: boolean;
   /** Why the host cannot run a coord or master, if it cannot. */
   readonly portError?: string | undefined;
+  /** The host has no nats-server that is fit for routes, which a coord or master needs. */
+  readonly lacksNatsServer?: boolean | undefined;
   /** The random suffix of the host's id. */
   readonly random: string;
 }
@@ -176,6 +178,8 @@ export function admitHost(
   const isTrusted = invitation.coord || invitation.master;
   if (isTrusted && request.portError !== undefined)
     throw new MesozooError('PORT_TAKEN', `${request.portError}. The join token is still valid`);
+  if (isTrusted && request.lacksNatsServer)
+    throw new MesozooError('MISSING_PROGRAM', 'a coord or master needs a current nats-server');
   const name = chooseName(registry, request);
   const lastCoordNumber = registry.lastCoordNumber + (invitation.coord ? 1 : 0);
   const host: Host = {

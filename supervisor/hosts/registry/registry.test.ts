@@ -102,6 +102,13 @@ describe('an invitation', () => {
     expect(admitHost(registry, busy, 1).hasJoined).toBe(true);
   });
 
+  test('is refused to a coord or master without a current nats-server, but not to an agent', () => {
+    const request = createRequest('a', 'one', { lacksNatsServer: true });
+    const forMaster = invited(createRegistry(first), 'one', { master: true });
+    expect(() => admitHost(forMaster, request, 1)).toThrow(/current nats-server/);
+    expect(admitHost(registry, request, 1).hasJoined).toBe(true);
+  });
+
   test('counts against a limit, and a full registry fits in its znode', () => {
     let full = createRegistry();
     const long = { name: 'n'.repeat(32), address: `${'a'.repeat(249)}.org` };

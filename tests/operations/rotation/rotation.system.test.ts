@@ -1,6 +1,7 @@
 /** The commands of docs/operations/certificates.md, on one host under load. */
 import { expect, onTestFinished, test } from 'vitest';
 import { ZooKeeperReader } from '#supervisor/migration/zookeeper-reader.ts';
+import { useLatestNats } from '../../hosts/latest-nats.ts';
 import { requestSubject } from '../../support/any-subject.ts';
 import { openShell } from '../shell.ts';
 import {
@@ -12,6 +13,8 @@ import {
   submitWithSecret,
   useStoredLogin,
 } from './checks.ts';
+
+await useLatestNats();
 
 test('a rotation refuses all old secrets, restarts nothing, and fails no operation', async () => {
   const host = await openShell();

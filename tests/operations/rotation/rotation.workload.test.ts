@@ -2,7 +2,7 @@
 import { createPublicKey } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { connect } from 'nats';
 import { expect, test } from 'vitest';
@@ -13,7 +13,7 @@ import { buildTrustBundles, loadAuthority } from '#supervisor/hosts/join/authori
 import { JoinApiClient } from '#supervisor/hosts/join/client.ts';
 import { readEnrollment } from '#supervisor/hosts/model/enrollment.ts';
 import { getHostPorts } from '#supervisor/hosts/model/ports.ts';
-import { ensureLatestNats, latestNats } from '../../hosts/latest-nats.ts';
+import { useLatestNats } from '../../hosts/latest-nats.ts';
 import { ensurePythonModule } from '../../support/python.ts';
 import { openShell } from '../shell.ts';
 import {
@@ -24,6 +24,8 @@ import {
   submitWithSecret,
   useStoredLogin,
 } from './checks.ts';
+
+await useLatestNats();
 
 const UP = 'mesozoo up --detach --no-example';
 const PATIENT = { timeout: 120_000, interval: 50 };
@@ -76,109 +78,101 @@ function verifiesHttps(port: number, ca: string): Promise<boolean> {
     .finally(() => socket.destroy());
 }
 
-test.each(['installed', 'latest'])(
-  'a trusted host that leaves keeps nothing of use, and an absent host catches up (%s NATS)',
-  async (nats) => {
-    if (nats === 'latest') await ensureLatestNats();
-    const path = nats === 'latest' ? `PATH=${dirname(latestNats.path)}:$PATH` : '';
-    const first = await openShell();
-    // The servers do not recognize this short form of loopback, and so turn on HTTPS.
-    const exposed = `export MESOZOO_HTTP_HOST=127.1 ${path}`;
-    const started = await first.run(`${exposed}; ${UP} --coords 1 --masters 1 --anonymous off`);
-    if (nats === 'latest') expect(started).toContain(latestNats.version);
-    const invite = async (by: Shell, options: string) =>
-      JSON.parse(await by.run(`mesozoo host invite --json ${options} 2>/dev/null`)).token;
-    const add = async (by: Shell, name: string, options = '') => {
-      const host = await openShell();
-      await host.run(
-        `${exposed}; mesozoo join ${await invite(by, options)} --name ${name} --no-link`,
+test('a trusted host that leaves keeps nothing of use, and an absent host catches up', async () => {
+  const first = await openShell();
+  // The servers do not recognize this short form of loopback, and so turn on HTTPS.
+  const exposed = 'export MESOZOO_HTTP_HOST=127.1';
+  await first.run(`${exposed}; ${UP} --coords 1 --masters 1 --anonymous off`);
+  const invite = async (by: Shell, options: string) =>
+    JSON.parse(await by.run(`mesozoo host invite --json ${options} 2>/dev/null`)).token;
+  const add = async (by: Shell, name: string, options = '') => {
+    const host = await openShell();
+    await host.run(
+      `${exposed}; mesozoo join ${await invite(by, options)} --name ${name} --no-link`,
+    );
+    return host;
+  };
+  const b = await add(first, 'b', '--coord --master --address 127.0.0.1');
+  const c = await add(first, 'c', '--coord --master');
+  const [worker, away] = [await add(b, 'worker'), await add(b, 'away')];
+  const listen = 5254 + b.portOffset;
+  const service = {
+    name: 'web',
+    command: `'${process.execPath}' -e 'http.createServer((_, r) => r.end(String(process.pid))).listen(process.env.PORT0)'`,
+    resources: { cpus: 0.1, mem: 128, ports: 1 },
+    readinessCheck: { http: { path: '/' } },
+    listen,
+  };
+  await b.run(submitWithSecret('-d --name queued --hold --on away'));
+  await b.run(
+    submitWithSecret('-d --name running --on worker', 'until [ -e end ]; do sleep 0.5; done; '),
+  );
+  await away.run('mesozoo down');
+  const old = getData(first).loadSecrets();
+  const enrollment = readEnrollment(getData(first))!;
+  const departed = new JoinApiClient(getData(first), () => enrollment);
+  const [workerAgent] = getData(worker).readProcesses().children;
+  const token = await invite(b, '--coord');
+  await expectSecrets(b, old, 'accepted');
+
+  const listProcesses = () => [b, c].map((host) => getData(host).readProcesses());
+  const processes = listProcesses();
+  const stopLoad = await startLoad(b, () => c.run(submitWithSecret('--on worker')));
+  expect(await b.run(`mesozoo leave ${enrollment.name}`)).toContain('rotate --wait');
+  expect(await b.run('mesozoo rotate --wait')).toMatch(/will catch up.*: away\n.*are rotated/);
+  await stopLoad();
+  expect(isAlive(workerAgent!), 'a connection that the old CA has verified').toBe(false);
+  const current = getData(b).loadSecrets();
+  for (const [secrets, isValid] of [
+    [old, false],
+    [current, true],
+  ] as const) {
+    const bundles = await buildTrustBundles(loadAuthority(secrets));
+    for (const host of [b, c]) {
+      await expectSecrets(host, secrets, isValid ? 'accepted' : 'refused');
+      const ports = getHostPorts(host);
+      for (const port of [ports.innerRoutes, ports.outerRoutes])
+        expect(await acceptsRoute(host, port, secrets)).toBe(isValid);
+      const tls = { ca: readFile(worker, 'tls/authority.pem') };
+      const login = connect({ port: ports.nats, tls, user: 'client', pass: secrets.client });
+      await (isValid ? (await login).close() : expect(login).rejects.toThrow(/Authorization/));
+      expect(await verifiesHttps(getHttpPort('master', 1, host.portOffset), bundles.https)).toBe(
+        isValid,
       );
-      return host;
-    };
-    const b = await add(first, 'b', '--coord --master --address 127.0.0.1');
-    const c = await add(first, 'c', '--coord --master');
-    const [worker, away] = [await add(b, 'worker'), await add(b, 'away')];
-    const listen = 5254 + b.portOffset;
-    const service = {
-      name: 'web',
-      command: `'${process.execPath}' -e 'http.createServer((_, r) => r.end(String(process.pid))).listen(process.env.PORT0)'`,
-      resources: { cpus: 0.1, mem: 128, ports: 1 },
-      readinessCheck: { http: { path: '/' } },
-      listen,
-    };
-    await b.run(submitWithSecret('-d --name queued --hold --on away'));
-    await b.run(
-      submitWithSecret('-d --name running --on worker', 'until [ -e end ]; do sleep 0.5; done; '),
-    );
-    await away.run('mesozoo down');
-    const old = getData(first).loadSecrets();
-    const enrollment = readEnrollment(getData(first))!;
-    const departed = new JoinApiClient(getData(first), () => enrollment);
-    const [workerAgent] = getData(worker).readProcesses().children;
-    const token = await invite(b, '--coord');
-    await expectSecrets(b, old, 'accepted');
-
-    const listProcesses = () => [b, c].map((host) => getData(host).readProcesses());
-    const processes = listProcesses();
-    const stopLoad = await startLoad(b, () => c.run(submitWithSecret('--on worker')));
-    expect(await b.run(`mesozoo leave ${enrollment.name}`)).toContain('rotate --wait');
-    expect(await b.run('mesozoo rotate --wait')).toMatch(/will catch up.*: away\n.*are rotated/);
-    await stopLoad();
-    expect(isAlive(workerAgent!), 'a connection that the old CA has verified').toBe(false);
-    const current = getData(b).loadSecrets();
-    for (const [secrets, isValid] of [
-      [old, false],
-      [current, true],
-    ] as const) {
-      const bundles = await buildTrustBundles(loadAuthority(secrets));
-      for (const host of [b, c]) {
-        await expectSecrets(host, secrets, isValid ? 'accepted' : 'refused');
-        const ports = getHostPorts(host);
-        for (const port of [ports.innerRoutes, ports.outerRoutes])
-          expect(await acceptsRoute(host, port, secrets)).toBe(isValid);
-        const tls = { ca: readFile(worker, 'tls/authority.pem') };
-        const login = connect({ port: ports.nats, tls, user: 'client', pass: secrets.client });
-        await (isValid ? (await login).close() : expect(login).rejects.toThrow(/Authorization/));
-        expect(await verifiesHttps(getHttpPort('master', 1, host.portOffset), bundles.https)).toBe(
-          isValid,
-        );
-      }
-      for (const host of [b, c, worker]) {
-        expect(readFile(host, 'tls/authority.pem').includes(bundles.hosts)).toBe(isValid);
-        const port = getHttpPort('agent', 1, host.portOffset);
-        await expect.poll(() => verifiesHttps(port, bundles.agents), PATIENT).toBe(isValid);
-      }
     }
-    await expect(
-      departed.call('keyring', { step: `complete ${current.rotationId}` }),
-    ).rejects.toMatchObject({ code: 'NO_HOST' });
-    await (await openShell()).fail(`mesozoo join ${token} --no-link`);
-    expect(readFile(worker, 'host.json')).not.toContain(current.system);
+    for (const host of [b, c, worker]) {
+      expect(readFile(host, 'tls/authority.pem').includes(bundles.hosts)).toBe(isValid);
+      const port = getHttpPort('agent', 1, host.portOffset);
+      await expect.poll(() => verifiesHttps(port, bundles.agents), PATIENT).toBe(isValid);
+    }
+  }
+  await expect(
+    departed.call('keyring', { step: `complete ${current.rotationId}` }),
+  ).rejects.toMatchObject({ code: 'NO_HOST' });
+  await (await openShell()).fail(`mesozoo join ${token} --no-link`);
+  expect(readFile(worker, 'host.json')).not.toContain(current.system);
 
-    writeFileSync(join(b.directory, 'web.json'), JSON.stringify(service));
-    await b.run('mesozoo service apply web.json');
-    const getPid = async () => (await fetch(`http://127.0.0.1:${listen}`)).text();
-    await expect.poll(getPid, PATIENT).toMatch(/^\d+$/);
-    const pid = await getPid();
-    await b.run('mesozoo user add ada && mesozoo rotate --prepare');
-    const stored = await b.run('mesozoo user password ada --next');
-    const storedLogins = await Promise.all(
-      [b, c].map((host) => useStoredLogin(host, 'ada', stored)),
-    );
-    const stopSecondLoad = await startLoad(c, ...storedLogins, async () =>
-      expect(await getPid()).toBe(pid),
-    );
-    await rotateFromPython(c);
-    await b.run('mesozoo service apply web.json');
-    await stopSecondLoad();
-    expect(listProcesses()).toEqual(processes);
+  writeFileSync(join(b.directory, 'web.json'), JSON.stringify(service));
+  await b.run('mesozoo service apply web.json');
+  const getPid = async () => (await fetch(`http://127.0.0.1:${listen}`)).text();
+  await expect.poll(getPid, PATIENT).toMatch(/^\d+$/);
+  const pid = await getPid();
+  await b.run('mesozoo user add ada && mesozoo rotate --prepare');
+  const stored = await b.run('mesozoo user password ada --next');
+  const storedLogins = await Promise.all([b, c].map((host) => useStoredLogin(host, 'ada', stored)));
+  const stopSecondLoad = await startLoad(c, ...storedLogins, async () =>
+    expect(await getPid()).toBe(pid),
+  );
+  await rotateFromPython(c);
+  await b.run('mesozoo service apply web.json');
+  await stopSecondLoad();
+  expect(listProcesses()).toEqual(processes);
 
-    await away.run('mesozoo up --detach --no-link');
-    await add(c, 'late');
-    await b.run(submitWithSecret('--on late'));
-    await b.run('touch end && mesozoo release queued && mesozoo wait running queued');
-  },
-);
+  await away.run('mesozoo up --detach --no-link');
+  await add(c, 'late');
+  await b.run(submitWithSecret('--on late'));
+  await b.run('touch end && mesozoo release queued && mesozoo wait running queued');
+});
 
 test('a rotation survives kill -9 in every phase, and backups from before and after restore', async () => {
   const host = await openShell();

@@ -7,9 +7,12 @@ import { version } from '#runtime/process/version.ts';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { findLocalCluster } from '#supervisor/coords/local.ts';
 import { isAlive, signalProcess } from '#supervisor/core/process-identity.ts';
+import { useLatestNats } from '../../hosts/latest-nats.ts';
 import { openShell } from '../shell.ts';
 import { type Shell, startLoad } from './load.ts';
 import { buildRelease } from './release.ts';
+
+await useLatestNats();
 
 const UP = 'mesozoo up --detach --no-example';
 const UPGRADE = 'mesozoo upgrade next.tgz';

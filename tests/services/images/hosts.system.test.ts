@@ -2,8 +2,11 @@
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { ServiceStatus } from '#protocol/services/service-views.ts';
+import { useLatestNats } from '../../hosts/latest-nats.ts';
 import { isLong } from '../../long-form.ts';
 import { ImageHost } from './host.ts';
+
+await useLatestNats();
 
 vi.setConfig({ testTimeout: 300_000 });
 

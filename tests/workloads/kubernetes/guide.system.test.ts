@@ -1,10 +1,13 @@
 /** Runs docs/integrations/kubernetes.md on a cluster of `mesozoo up`. Only the ports and the home differ. */
 import { afterEach, expect, test, vi } from 'vitest';
 import { listGuideSteps } from '../../guide-steps.ts';
+import { useLatestNats } from '../../hosts/latest-nats.ts';
 import { isLong } from '../../long-form.ts';
 import { openShell } from '../../operations/shell.ts';
 import { findBlock, guide, openControlPlane } from './control-plane.ts';
 import { killPrograms, Program } from './programs.ts';
+
+await useLatestNats();
 
 vi.setConfig({ testTimeout: 600_000 });
 afterEach(killPrograms);

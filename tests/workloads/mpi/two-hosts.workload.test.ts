@@ -2,8 +2,7 @@ import { symlinkSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { commandsDirectory } from '#cli/slurm/command.ts';
 import { quoteShellWord } from '#protocol/core/shell-quote.ts';
-import { ensureLatestNats } from '../../hosts/latest-nats.ts';
-import { natsPrograms } from '../../hosts/nats-programs.ts';
+import { latestNats } from '../../hosts/latest-nats.ts';
 import { Network } from '../../hosts/network.ts';
 import { CLI_DIRECTORY, defineMpiTests } from './cases.ts';
 
@@ -16,11 +15,10 @@ async function shell(script: string): Promise<string[]> {
 }
 
 beforeAll(async () => {
-  await ensureLatestNats();
   const env = { MESOZOO_CPUS: '3', MESOZOO_GPUS: '2', MESOZOO_MEM: '8192' };
   const [first, second] = [await network.add('first', env), await network.add('second', env)];
   for (const host of network.hosts) symlinkSync(process.execPath, host.path('/usr/local/bin/node'));
-  symlinkSync(natsPrograms.debian.path, first.path('/usr/local/bin/nats-server'));
+  symlinkSync(latestNats.path, first.path('/usr/local/bin/nats-server'));
   symlinkSync(`${CLI_DIRECTORY}/mesozoo`, first.path('/usr/local/bin/mesozoo'));
   const addName = ({ address, name }: typeof first) =>
     Promise.all(network.hosts.map((host) => host.runOk(`echo ${address} ${name} >>hosts`)));

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ensureJar } from '#cli/spark/jar.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
-import { natsPrograms } from '../../hosts/nats-programs.ts';
+import { latestNats } from '../../hosts/latest-nats.ts';
 import { Network } from '../../hosts/network.ts';
 import { ensureSpark } from './distribution.ts';
 import { launcher, quickJavaEnv } from './driver.ts';
@@ -26,7 +26,7 @@ beforeAll(async () => {
   ] as const) {
     const host = await network.add(name, { ...env, MESOZOO_CPUS, MESOZOO_MEM });
     symlinkSync(process.execPath, host.path('/usr/local/bin/node'));
-    symlinkSync(natsPrograms.debian.path, host.path('/usr/local/bin/nats-server'));
+    symlinkSync(latestNats.path, host.path('/usr/local/bin/nats-server'));
     symlinkSync(launcher, host.path('/usr/local/bin/mesozoo'));
     // As Debian installs it: no host can resolve another's name.
     writeFileSync(host.path('/home/hosts'), `127.0.0.1 localhost\n127.0.1.1 ${name}\n`);

@@ -9,7 +9,7 @@ import { commandsDirectory } from '#cli/slurm/command.ts';
 import { quoteShellWord } from '#protocol/core/shell-quote.ts';
 import { removeSlowNotices } from '#tests/support/slow-notices.ts';
 import { listGuideSteps } from '../../guide-steps.ts';
-import { natsPrograms } from '../../hosts/nats-programs.ts';
+import { latestNats } from '../../hosts/latest-nats.ts';
 import { type Host, Network } from '../../hosts/network.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
@@ -66,7 +66,7 @@ export function createExampleHosts(
       writeFileSync(host.path('/home/hosts'), `127.0.0.1 localhost\n${names}`);
       await host.runOk('mount --bind hosts /etc/hosts');
       symlinkSync(process.execPath, host.path('/usr/local/bin/node'));
-      symlinkSync(natsPrograms.debian.path, host.path('/usr/local/bin/nats-server'));
+      symlinkSync(latestNats.path, host.path('/usr/local/bin/nats-server'));
       symlinkSync(join(root, 'cli/launcher/mesozoo.mjs'), host.path('/usr/local/bin/mesozoo'));
       await options.prepare?.(host);
     }
@@ -85,7 +85,7 @@ export function createExampleHosts(
       chmod 755 ${network.directory}; chown -R nobody . ${directory} /var/lib/mesozoo
       mount --rbind ${root} /usr/local/mesozoo; cd /usr/local/bin
       ln -sf ../mesozoo/cli/mesozoo ../mesozoo/node_modules/node/bin/node .
-      cp --remove-destination ${natsPrograms.debian.path} nats-server`);
+      cp --remove-destination ${latestNats.path} nats-server`);
   }
 
   /** Runs a command on the first host, in the example. Returns all output; throws if it fails. */
