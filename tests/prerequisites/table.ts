@@ -502,9 +502,8 @@ const table = {
     ],
     download: ["mesozoo's own npm package", () => buildArchives(getArchivesDirectory(''))],
   },
-  /** Beside running clusters, `npm pack` gets so little cpu time that it can reach its timeout. */
   'previous release': {
-    suites: ['tests/operations/upgrade/by-hand.', 'tests/operations/upgrade/drill.'],
+    suites: ['by-hand.', 'drill.', 'older-node.'].map((name) => `tests/operations/upgrade/${name}`),
     packages: { git: 'git' },
     download: ["mesozoo's previous release", () => buildEarlierRelease(PREVIOUS_RELEASE)],
   },
