@@ -149,7 +149,7 @@ async function getCachedArchive(
 function fingerprintFiles(paths: readonly string[]): string {
   const hash = createHash('sha256');
   const add = (path: string) => {
-    if (/(\.test\.ts|\/testing|\/__pycache__)$/.test(path)) return;
+    if (/(\.test\.ts|\/testing|\/__pycache__|\/docs\/(site|findings))$/.test(path)) return;
     const found = statSync(path, { throwIfNoEntry: false });
     if (found?.isDirectory()) for (const name of readdirSync(path)) add(join(path, name));
     else hash.update(`${path} ${found?.size} ${found?.ctimeMs}\n`);
