@@ -119,7 +119,7 @@ test('a download that does not run replaces nothing', async () => {
   await serveRelease({}, 'exit 1');
   const own = join(directory, '.mesozoo/bin/nats-server');
   writeProgram(own, 'echo nats-server: v2.9.10');
-  await expect(createClone()('--current')).rejects.toThrow(/does not run.*--nats URL/s);
+  await expect(createClone()('--current')).rejects.toThrow(/does not run.*Copy the program/s);
   expect(readdirSync(dirname(own))).toEqual(['nats-server']);
   expect(readFileSync(own, 'utf8')).toContain('2.9.10');
 }, 60_000);
