@@ -43,7 +43,7 @@ const suites = ['cluster', 'client', 'files', 'executor', 'pool', 'jupyter'];
 it.each(suites)('the tests of the %s pass', async (name) => {
   const variables = { OTHER_PYTHON: findPython310() };
   const output = await python(['-m', 'unittest', `tests.test_${name}`], variables);
-  expect(output).toMatch(/Ran [1-9]\d* tests.*\n\nOK\n/);
+  expect(output).toMatch(/Ran [1-9]\d* tests? .*\n\nOK\n/);
 });
 
 it("a pool's call runs once although its agent restarts", async () => {
