@@ -18,19 +18,32 @@ export const natsCommandPath = join(directory, 'nats');
  * it starts afterwards find the latest one on their PATH.
  */
 export async function useLatestNats(): Promise<void> {
-  await ensureLatestNats();
+  await ensureLatestNatsServer();
   process.env.PATH = `${directory}:${process.env.PATH}`;
 }
 
+let serverBuild: Promise<void> | undefined;
+
+/** Most tests need only the server, and the command has many more dependencies to compile. */
+export function ensureLatestNatsServer(): Promise<void> {
+  serverBuild ??= build(SERVER, latestNats.path);
+  return serverBuild;
+}
+
 export async function ensureLatestNats(): Promise<void> {
-  if (existsSync(latestNats.path) && existsSync(natsCommandPath)) return;
+  await ensureLatestNatsServer();
+  await build(`${COMMAND}/nats`, natsCommandPath);
+}
+
+async function build(goPackage: string, path: string): Promise<void> {
+  if (existsSync(path)) return;
   mkdirSync(directory, { recursive: true });
   // The command contains the server. As parts of one module, they compile it only once.
   writeFileSync(
     join(directory, 'go.mod'),
     `module programs\ngo 1.27\nrequire ${SERVER} v${VERSION}\nrequire ${COMMAND} v${COMMAND_VERSION}\n`,
   );
-  const install = ['install', '-mod=mod', ...FAST_GO_BUILD_FLAGS, SERVER, `${COMMAND}/nats`];
+  const install = ['install', '-mod=mod', ...FAST_GO_BUILD_FLAGS, goPackage];
   await promisify(execFile)(findGo()!, install, {
     cwd: directory,
     env: { ...process.env, GOBIN: directory, GOGC: '400' },

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { buildArchives, getArchivesDirectory } from '#supervisor/install/archives.ts';
 import { ensurePythonTools, ensureSubmitit } from '../cluster/slurm/python-tools.ts';
 import { installOnce } from '../hosts/lab/packages.ts';
-import { ensureLatestNats } from '../hosts/latest-nats.ts';
+import { ensureLatestNats, ensureLatestNatsServer } from '../hosts/latest-nats.ts';
 import { ensureMesosGo, ensureNpmClients, ensurePymesos } from '../mesos/clients/install.ts';
 import { buildEarlierRelease, PREVIOUS_RELEASE } from '../operations/releases/build.ts';
 import { packCheckout } from '../operations/upgrade/release.ts';
@@ -201,12 +201,17 @@ const table = {
       'tests/docs/tutorials.',
       'tests/existing-nats/',
       ...HOST_SUITES,
-      ...INVITING_SUITES,
+      'tests/operations/rotation/rotation.w',
       'tests/nats-sizes.',
       'tests/python/',
     ],
     explainMissing: explainMissingGo,
     download: ['the latest nats-server and nats, built with Go', ensureLatestNats],
+  },
+  'nats-server for several hosts': {
+    suites: INVITING_SUITES,
+    explainMissing: explainMissingGo,
+    download: ['the latest nats-server, built with Go', ensureLatestNatsServer],
   },
   'network tools': {
     suites: [...HOST_SUITES, 'tests/operations/releases/'],
