@@ -5,27 +5,27 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-/**
- * What `npm test -- system` runs for each change, beside the slow tier.
- */
+/** What `npm test -- system` runs for each change. A new entry must fit into the 25 minutes of .ci/run. */
 export const EACH_CHANGE = [
   // Components without a cluster, and the checkers of other languages.
   ...['cli/', 'runtime/', 'supervisor/config/', 'supervisor/logins/', 'tests/architecture/'],
-  ...['tests/credentials.', 'tests/fuzz/', 'tests/nats-users.'],
+  ...['tests/credentials.', 'tests/fuzz/', 'tests/nats-users.', 'tests/python/no-cluster.'],
   // Scenarios on the shared clusters.
   ...['attach', 'exec', 'reruns', 'schedules'].map((name) => `tests/cluster/${name}.`),
   ...['tests/client/results.', 'tests/mesos/agent/real.'],
   // Scenarios that need other settings or more agents.
-  ...['files', 'secrets', 'task-outputs', 'user-isolation'].map((name) => `tests/cluster/${name}.`),
-  'tests/cluster/slurm/commands.',
-  'tests/cluster/whole-results.',
-  'tests/python/no-cluster.',
+  ...['files', 'slurm/commands', 'task-outputs', 'whole-results'].map(
+    (name) => `tests/cluster/${name}.`,
+  ),
+  ...['secrets', 'user-isolation'].map((name) => `tests/cluster/${name}.`),
+  // A join, a restore, an upgrade, an ordinary account beside a root agent, a container, a browser and
+  // a ZooKeeper client. `npm test` has the failovers.
   'tests/cluster/join-leave.',
   'tests/operations/backup.',
-  'tests/operations/upgrade/drill.',
+  'tests/operations/upgrade/older-node.',
   'tests/trust/root-agent.',
   'tests/executors/container.',
-  'tests/cluster/web-ui.',
+  'web/page.',
   'tests/zookeeper/java-client.',
 ];
 
@@ -45,7 +45,8 @@ export const EACH_CHANGE = [
  * @type {Record<string, ReleasePart>}
  */
 export const RELEASE_PARTS = {
-  simulation: { projects: ['quick', 'integration*', 'slow*'] },
+  units: { projects: ['quick', 'integration*'] },
+  simulation: { projects: ['slow*'] },
   components: {
     system: [
       ...['bench/', 'cli/', 'runtime/', 'scripts/', 'supervisor/'],

@@ -53,7 +53,7 @@ const selfContained = {
     await prepareServers();
     await runProjects('real processes', ['integration*']);
   },
-  slow: () => runSlowTests(),
+  slow: () => runProjects('simulation and Paxos', ['slow*']),
 };
 /** These need the programs of tests/prerequisites/table.ts. */
 const withPrerequisites = {
@@ -62,7 +62,6 @@ const withPrerequisites = {
     const selected = selectFiles(files, operands.length > 0 ? operands : EACH_CHANGE);
     await prepareServers();
     await runFiles('clusters, clients and components', selected);
-    if (operands.length === 0) await runSlowTests();
   },
   release: async () => {
     const named = operands.length > 0 ? operands : partNames;
@@ -111,10 +110,6 @@ async function prepareServers() {
 
 function runProjects(title, projects) {
   return run.vitest(title, [...projects.map((each) => `--project=${each}`), ONE_FILE_PER_CORE]);
-}
-
-function runSlowTests() {
-  return runProjects('simulation and Paxos', ['slow*']);
 }
 
 /** Returns the files that begin with one of the paths. A path that selects nothing is an error. */

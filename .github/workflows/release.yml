@@ -10,6 +10,7 @@ jobs:
       fail-fast: false
       matrix:
         part:
+          - units
           - simulation
           - components
           - web
