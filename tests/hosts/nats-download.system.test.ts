@@ -74,7 +74,7 @@ on second down --data second
 cp --remove-destination "$1" second-bin
 on second up --detach --data second
 on first submit --cpus 0.1 --on second -- 'echo "ran on the old server"'
-until on first status | grep 'can lose messages'; do sleep 2; done`;
+until on first status 2>&1 | grep 'can lose messages'; do sleep 2; done`;
   const env = {
     ...process.env,
     no_proxy: '127.0.0.1',
