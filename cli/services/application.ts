@@ -7,7 +7,7 @@ import { exitCodes } from '../core/exit-codes.ts';
 import { printResult } from '../core/print-result.ts';
 import { NoteSummary } from './file/notes.ts';
 import type { ServiceFile } from './file/service-file.ts';
-import { type FollowOptions, followChange } from './follow.ts';
+import { type FollowOptions, followChange, followShutdown } from './follow.ts';
 import { formatMessage, formatPlan, formatScheduleChange } from './format.ts';
 import { checkLeftovers } from './leftovers.ts';
 import { type OwnerOptions, requireApplicationOwner } from './owner.ts';
@@ -65,6 +65,24 @@ export async function planFile(
   }
   const isDeployable = plans.every(({ fits, errors }) => fits && errors.length === 0);
   return isDeployable ? exitCodes.ok : exitCodes.failed;
+}
+
+export async function rollBackApplication(
+  context: Context,
+  application: string,
+  options: FollowOptions,
+): Promise<number> {
+  const { services, stopped, schedules } = await send(context, 'service.rollbackAll', {
+    application,
+  });
+  for (const change of schedules) context.report(formatScheduleChange(change, 'is'));
+  if (services.length + stopped.length + schedules.length === 0)
+    context.report(`${application} is already as it was before its last apply`);
+  return followAll(context, [...services, ...stopped], (own, item) =>
+    typeof item === 'string'
+      ? followShutdown(own, item, 'stopping', options)
+      : followChange(own, item, options),
+  );
 }
 
 /** Follows all items at once. With `--json`, prints their results as `{services: […]}`. */

@@ -88,6 +88,7 @@ const repeatable: {
   'service.plan': true,
   'service.planAll': true,
   'service.promote': true,
+  'service.rollbackAll': true,
   'service.scale': true,
   'service.setIngress': true,
   'service.status': true,

@@ -10,6 +10,7 @@ import { idempotencyKey } from './config-api.ts';
 import { type IngressView, ingressChange } from './ingress.ts';
 import { instanceCount, serviceSpec } from './service-spec.ts';
 import type {
+  ApplicationRollback,
   DeploymentView,
   InstanceOutput,
   ScheduleChange,
@@ -20,7 +21,7 @@ import type {
   ServiceSummary,
 } from './service-views.ts';
 import { findUnknownServices, serviceSchedules } from './spec/commands.ts';
-import { serviceName } from './spec/names.ts';
+import { applicationName, serviceName } from './spec/names.ts';
 
 const name = serviceName.describe("The service's name");
 
@@ -166,6 +167,15 @@ export const serviceEndpoints = {
       version: z.int().min(1).optional().describe('Default: the previous good version'),
       idempotencyKey,
     }),
+  }),
+  'service.rollbackAll': defineEndpoint({
+    description:
+      "Returns an application's services and schedules to their state before its last apply; the same request again changes nothing.",
+    request: z.strictObject({ application: applicationName }),
+    reply: replyType<ApplicationRollback>(),
+    permission: 'object',
+    audit: (request) => ({ target: request.application }),
+    webUi: false,
   }),
   'service.run': defineEndpoint({
     description:

@@ -278,3 +278,11 @@ export interface InstanceOutput extends Pick<InstanceView, 'index' | 'version'> 
   readonly stdout: string;
   readonly stderr: string;
 }
+
+export interface ApplicationRollback {
+  /** The services that are on their way to the earlier version. */
+  readonly services: ServiceChangeReply[];
+  /** The services that the undone apply had added. They keep their volumes. */
+  readonly stopped: string[];
+  readonly schedules: ScheduleChange[];
+}

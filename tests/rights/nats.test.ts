@@ -32,6 +32,7 @@ const routes = served.mock.calls
   .map(([{ subject }]) => subject.slice(CLUSTER.length + 1));
 const { running, failed, waiting, array } = createObjectsOfAda(users);
 const service = createServiceOfAda(users);
+users.do('ada', 'service.apply', request({ name: 'shop-db', application: 'shop', count: 0 }));
 const all = [running, failed, waiting, array];
 const subscription = (user: string, id: string) => ({
   type: 'SUBSCRIBE',
@@ -119,6 +120,7 @@ const rows: readonly Row[] = [
   ...['definition', 'logs', 'promote', 'restart', 'rollback', 'stop', 'remove'].map(
     (name): Row => [`service.${name}`, 'owner', { name: 'web' }],
   ),
+  ['service.rollbackAll', 'owner', { application: 'shop' }],
   ['config.set', 'submitters', { key: 'new', value: 'x' }],
   ['config.get', 'everybody', { key: 'colour' }],
   ['secret.set', 'submitters', { name: 'new', value: 'x' }],

@@ -11,7 +11,7 @@ import { addClusterOptions } from '../../core/options.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, runWithCluster, setAction } from '../../core/run-command.ts';
 import { keepControls } from '../../format/sanitize.ts';
-import { applyFile, planFile } from '../../services/application.ts';
+import { applyFile, planFile, rollBackApplication } from '../../services/application.ts';
 import type { ComposeOptions } from '../../services/compose/compose-file.ts';
 import { checkComposeHost } from '../../services/compose-host.ts';
 import { type FollowOptions, followChange } from '../../services/follow.ts';
@@ -216,18 +216,32 @@ function addDeployments(service: Command, deps: CommandDeps): void {
     },
   );
 
-  const rollback = addChange(service, 'rollback', 'deploy an earlier version', [
+  const rollback = addSubcommand(service, 'rollback', 'deploy an earlier version', [
     'web',
     'web --to 3',
-  ]).option('--to <number>', 'the version (default: the previous good one)', parseCount);
-  setAction(
-    deps,
-    rollback,
-    async (context, name: string, options: FollowOptions & { to?: number }) => {
-      const request = { name, version: options.to, idempotencyKey: randomUUID() };
-      return followChange(context, await send(context, 'service.rollback', request), options);
-    },
-  );
+    '--application shop',
+  ])
+    .argument('[service]', 'service name')
+    .option('--to <number>', 'the version (default: the previous good one)', parseCount)
+    .addOption(
+      new Option(applicationOption[0], 'undo the last apply of this application').conflicts('to'),
+    )
+    .option(...detachOption);
+  setAction(deps, rollback, rollBack);
+}
+
+async function rollBack(
+  context: Context,
+  name: string | undefined,
+  options: SelectionOptions & { to?: number },
+): Promise<number> {
+  const { application, to: version } = options;
+  if (name === undefined && application !== undefined)
+    return rollBackApplication(context, application, options);
+  if (name === undefined || application !== undefined)
+    throw new MesozooError('BAD_ARGUMENT', 'give either the name of a service or --application');
+  const request = { name, version, idempotencyKey: randomUUID() };
+  return followChange(context, await send(context, 'service.rollback', request), options);
 }
 
 function addShutdowns(service: Command, deps: CommandDeps): void {

@@ -5,7 +5,7 @@ import type { RequestContext } from '#actors/shared/scheduler/handlers.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { MasterRequest } from '#protocol/nats/endpoints.ts';
 import type { ServiceChangeReply } from '#protocol/services/service-views.ts';
-import { getManaged, requireDeployable } from '../admission/checks.ts';
+import { type AdmissionOptions, getManaged, requireDeployable } from '../admission/checks.ts';
 import { isSameDefinition } from '../model/definitions.ts';
 import {
   type Definition,
@@ -83,14 +83,25 @@ function deployOnce(
   const repeated = findRepeated(service, request.idempotencyKey);
   if (repeated) return toReply(deps, service, true, caller, repeated);
   const definition = getDefinition(service);
+  admitStored(deps, service, definition, caller, { cause: request.cause });
+  deps.deployments.start(service, definition, { ...request, author: caller.name });
+  return toReply(deps, service, true, caller);
+}
+
+/** Throws unless the caller may deploy a stored version now. */
+export function admitStored(
+  deps: HandlerDeps,
+  service: Service,
+  definition: Definition,
+  caller: Caller,
+  options: AdmissionOptions,
+): void {
   const { queue } = definition.request;
   // A rollback may return to a version in another role, and is then admitted like a new service.
   const staysInRole = listLiveVersions(service).some((one) => one.request.queue === queue);
   const candidate = { request: definition.request, owner: service.owner };
   deps.tasks.admit(staysInRole ? 'serviceTask' : 'service', candidate, caller);
-  requireDeployable(deps, definition, service.owner, service.count, { cause: request.cause });
-  deps.deployments.start(service, definition, { ...request, author: caller.name });
-  return toReply(deps, service, true, caller);
+  requireDeployable(deps, definition, service.owner, service.count, options);
 }
 
 /** By default: the last good version while another one is on trial, otherwise the good one before. */

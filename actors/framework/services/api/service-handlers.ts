@@ -15,6 +15,7 @@ import {
   type ServiceSpec,
 } from '#protocol/services/service-spec.ts';
 import type { InstanceOutput, ServiceChangeReply } from '#protocol/services/service-views.ts';
+import type { ServiceSchedules } from '#protocol/services/spec/commands.ts';
 import { Application, forService, type Payloads } from '../admission/application.ts';
 import {
   checkCount,
@@ -49,10 +50,12 @@ import {
 } from '../model/records.ts';
 import { getLatestDefinition } from '../rollout/config-changes.ts';
 import type { DeploymentController } from '../rollout/deployments.ts';
+import { chooseApplyNumber, recordNewSchedules, recordNewVersion } from '../rollout/last-apply.ts';
 import { submitFill } from '../rollout/volume-restore.ts';
 import { toDefinitionView } from '../status/definition.ts';
 import { toDeploymentView, toStatus, toSummary } from '../status/views.ts';
 import type { Deps } from '../store/deps.ts';
+import { rollBackApplication } from './application-rollback.ts';
 import { runOnce } from './commands.ts';
 import { restart, rollBack } from './redeployments.ts';
 import { createNoVersionError, toReply } from './replies.ts';
@@ -86,7 +89,7 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
         application.requireDeployable();
         const next = (payloads: Payloads) => {
           const { changes, commit } = application.prepareSchedules(schedules);
-          const replies = applyAll(deps, application, payloads, caller);
+          const replies = applyAll(deps, application, payloads, schedules, caller);
           commit();
           respond({ services: replies, ...(changes.length > 0 && { schedules: changes }) });
         };
@@ -126,6 +129,9 @@ export function createServiceHandlers(deps: HandlerDeps): EndpointHandlers<Endpo
       scale(deps, getManaged(deps, name, caller), count, caller),
     'service.restart': (request, caller) => restart(deps, request, caller),
     'service.rollback': { handle: (request, context) => rollBack(deps, request, context) },
+    'service.rollbackAll': {
+      handle: ({ application }, context) => rollBackApplication(deps, application, context),
+    },
     'service.promote': (request, caller) => promote(deps, request, caller),
     'service.fillVolume': ({ name }, caller) => ({ taskId: submitFill(deps, name, caller) }),
     'service.run': {
@@ -161,15 +167,26 @@ function sealAndApply(
 function apply(deps: HandlerDeps, spec: ServiceSpec, { payload }: TaskTemplate, caller: Caller) {
   const { owner, count, definition } = readSpec(deps, spec, caller);
   requireDeployable(deps, { ...definition, payload }, owner, count);
-  return deploy(deps, spec, payload, caller);
+  return deploy(deps, spec, payload, caller, chooseApplyNumber(deps, spec.application));
 }
 
 /** Like `apply`, repeats all checks. The replies are in the order of the deployments. */
-function applyAll(deps: HandlerDeps, application: Application, payloads: Payloads, caller: Caller) {
+function applyAll(
+  deps: HandlerDeps,
+  application: Application,
+  payloads: Payloads,
+  schedules: ServiceSchedules,
+  caller: Caller,
+) {
   application.requireDeployable(payloads);
+  const numbers = new Map(
+    application.specs.map((spec) => [spec.application, chooseApplyNumber(deps, spec.application)]),
+  );
+  for (const [name, number] of numbers) recordNewSchedules(deps, name, schedules, number);
   const replies = application.specs.map((spec) => {
     const after = application.listPredecessors(spec.name);
-    return deploy(deps, spec, payloads.get(spec.name), caller, after);
+    const applyNumber = numbers.get(spec.application)!;
+    return deploy(deps, spec, payloads.get(spec.name), caller, applyNumber, after);
   });
   // A service whose own definition is unchanged may refer to a port that another one of this
   // request has changed. Its deployment starts here, so that the reply can name it.
@@ -190,6 +207,7 @@ function deploy(
   spec: ServiceSpec,
   payload: TaskTemplate['payload'],
   caller: Caller,
+  applyNumber: number,
   after: readonly string[] = [],
 ): ServiceChangeReply {
   const { service: existing, owner, count, ...read } = readSpec(deps, spec, caller);
@@ -201,12 +219,13 @@ function deploy(
     // The file is unchanged, but its tag may name a newer image by now. We have an agent look the
     // tag up, and a deployment starts only if the image differs.
     if (definition.isUnresolved && !awaitsImage(service)) {
-      service.imageCheck = { author: caller.name, after };
+      service.imageCheck = { author: caller.name, after, applyNumber };
       service.volatile.imageFetches.clear();
       deps.store.saveService(service);
     }
     return scale(deps, existing, count, caller);
   }
+  recordNewVersion(deps, service, definition, applyNumber);
   deps.deployments.start(service, definition, {
     cause: 'apply',
     author: caller.name,

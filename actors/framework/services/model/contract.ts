@@ -103,6 +103,8 @@ export interface DeclaredSchedules {
     declared: ServiceSchedules,
     caller: Caller,
   ): { readonly changes: ScheduleChange[]; commit(): void };
+  /** Returns the schedules of a service, as a request would declare them. */
+  list(service: string, owner: string): ServiceSchedules;
   removeAll(service: string): void;
 }
 

@@ -19,6 +19,7 @@ import type {
   InstanceEnd,
   InstanceFailure,
 } from '#protocol/services/service-views.ts';
+import type { ServiceSchedules } from '#protocol/services/spec/commands.ts';
 import type { ContainerUser } from '#protocol/services/spec/container-user.ts';
 import type { ImageRequest, ImageResult, ResolvedImage } from '#protocol/services/spec/images.ts';
 import type { deploymentChart, instanceChart, serviceChart } from './charts.ts';
@@ -182,6 +183,17 @@ export interface AgentBinding {
   readonly formerAgentId?: string;
 }
 
+/** What a service had before the last apply of its application that changed it (rollout/last-apply.ts). */
+export interface LastApply {
+  /** The services of an application that were changed together have the same number. */
+  readonly number: number;
+  /** Absent if that apply has added the service. */
+  readonly version?: number;
+  /** Absent if they are too large for the record. */
+  readonly schedules?: ServiceSchedules;
+  readonly isUndone?: true;
+}
+
 export interface Service {
   readonly name: string;
   readonly owner: string;
@@ -211,7 +223,13 @@ export interface Service {
   /** The task of `beforeDeploy` until it has ended, even if its deployment was superseded. */
   beforeDeploy?: { readonly taskId: string; readonly deployment: number; isWithdrawn?: true };
   /** An unchanged file was applied, and gets a deployment only if its tag names another image. */
-  imageCheck?: { readonly author: string; readonly after: readonly string[]; error?: string };
+  imageCheck?: {
+    readonly author: string;
+    readonly after: readonly string[];
+    readonly applyNumber?: number;
+    error?: string;
+  };
+  lastApply?: LastApply;
   /** The versions whose `beforeDeploy` has succeeded. */
   preparedVersions?: number[];
   /** With `count: per-agent`: each agent's instance index. */

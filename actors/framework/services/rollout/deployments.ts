@@ -41,6 +41,7 @@ import { explainInstance } from '../placement/waits.ts';
 import type { Deps } from '../store/deps.ts';
 import { findConfigChange, listSharingDependencies } from './config-changes.ts';
 import { resolveImage } from './image-resolution.ts';
+import { recordNewVersion } from './last-apply.ts';
 import { needsBeforeDeploy } from './preparation.ts';
 
 export interface DeploymentRequest extends Pick<Deployment, 'cause' | 'author' | 'idempotencyKey'> {
@@ -146,7 +147,12 @@ export class DeploymentController {
     else {
       service.imageCheck = undefined;
       if (found.image.id === target.image?.id) store.setImage(target, found.image);
-      else this.start(service, { ...target, image: found.image }, { ...check, cause: 'apply' });
+      else {
+        const { applyNumber, ...request } = check;
+        const definition = { ...target, image: found.image };
+        if (applyNumber) recordNewVersion(this.deps, service, definition, applyNumber);
+        this.start(service, definition, { ...request, cause: 'apply' });
+      }
     }
     store.saveService(service);
   }

@@ -73,6 +73,7 @@ export const serviceRecord = z.object({
     )
     .optional(),
   imageCheck: z.object({ author: z.string(), after: z.array(z.string()) }).optional(),
+  lastApply: z.object({ number: z.int(), schedules: anyObject.optional() }).optional(),
   binding: z
     .object({ agentId: z.string(), generation: z.int(), formerAgentId: z.string().optional() })
     .optional(),

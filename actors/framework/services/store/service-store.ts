@@ -232,12 +232,13 @@ export class ServiceStore {
     service.volatile.progress = undefined;
     this.inspected?.deployments.added(service);
     const used = [...service.deployments, ...listInstances(service)].map(({ version }) => version);
-    const { stableVersion, previousVersion, probation } = service;
+    const { stableVersion, previousVersion, probation, lastApply } = service;
     this.retainVersions(service, [
       ...used,
       stableVersion,
       previousVersion,
       probation?.replacedVersion,
+      lastApply?.version,
     ]);
     if (typeof service.count === 'number') this.ends.deleteFrom(service, service.count);
     this.sendToService(service, 'DEPLOYMENT_STARTED');

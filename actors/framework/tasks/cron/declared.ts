@@ -64,6 +64,29 @@ export class ApplicationSchedules implements DeclaredSchedules {
     return { changes, commit };
   }
 
+  list(service: string, owner: string): ServiceSchedules {
+    const own = [...this.scheduler.store.byName.values()].filter(
+      (one) => one.definition.service === service && getOwner(one) === owner,
+    );
+    return Object.fromEntries(
+      own.map(({ name, definition }) => {
+        const { schedule: cron, timeZone, missed, overlap, resources } = definition;
+        const { command, argv, timeoutSeconds } = definition.submission.request;
+        const fields = {
+          cron,
+          timeZone,
+          missed,
+          overlap,
+          resources,
+          command,
+          argv,
+          timeoutSeconds,
+        };
+        return [parseQualifiedName(name).name, { ...fields, service }];
+      }),
+    );
+  }
+
   removeAll(service: string): void {
     const { store } = this.scheduler;
     for (const { name, definition } of store.byName.values())
