@@ -201,6 +201,7 @@ export const errorCatalogue = {
   NO_SERVICE: { definite: true, meaning: 'the service does not exist' },
   NO_CONFIG_KEY: { definite: true, meaning: 'the configuration key does not exist' },
   NO_SECRET: { definite: true, meaning: 'the named secret does not exist' },
+  NO_SOURCE: { definite: true, meaning: 'the owner has no source with this id' },
   NO_VERSION: {
     definite: true,
     meaning: 'the version or deployment does not exist, or is no longer retained',

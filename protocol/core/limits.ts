@@ -336,6 +336,21 @@ export const limits = {
    */
   secretSets: 10_000,
   secretSetsBytes: 32 * 1024 * 1024,
+  /** The files and links of one source, and also its directories. Each task gets a copy of all. */
+  sourceFiles: 100_000,
+  sourceBytes: 1024 ** 3,
+  /** A path in a source. It leaves half of `pathBytes` for the directory of the copy. */
+  sourcePathBytes: 2048,
+  /** A batch of objects before compression. It fits into a message even in base64. */
+  sourceBatchBytes: 640 * 1024,
+  sourceBatchObjects: 2048,
+  sourceHashesPerRequest: 16_384,
+  /** Committed sources. Each has a small znode. */
+  sources: 20_000,
+  /** What each master stores of all sources, compressed. */
+  storedSourceBytes: 16 * 1024 ** 3,
+  /** Each takes a master about 200 bytes of memory. */
+  storedSourceObjects: 2_000_000,
   /**
    * A joined host runs one agent, but a new data directory creates a new agent id while the old one
    * is still registered.

@@ -19,6 +19,7 @@ import { frameworkEndpoints } from '../frameworks/framework-endpoints.ts';
 import { configEndpoints } from '../services/config-api.ts';
 import { secretEndpoints } from '../services/secret-api.ts';
 import { serviceEndpoints } from '../services/service-api.ts';
+import { sourceEndpoints } from '../sources/source-api.ts';
 import { cronEndpoints } from '../tasks/cron-api.ts';
 import { agentInputEndpoints, taskEndpoints } from '../tasks/task-api.ts';
 
@@ -28,6 +29,7 @@ export const masterEndpoints = {
   ...serviceEndpoints,
   ...configEndpoints,
   ...secretEndpoints,
+  ...sourceEndpoints,
   ...clusterEndpoints,
   ...agentEndpoints,
   ...overviewEndpoints,

@@ -213,6 +213,13 @@ export const subjectTable: readonly SubjectRow[] = [
     description: 'Replication of sealed task secrets between masters.',
   },
   {
+    pattern: 'replicas.sources.>',
+    publishes: ['master'],
+    listens: ['master'],
+    kind: 'message',
+    description: 'Replication of encrypted sources between masters: `all`, or `to.<master>`.',
+  },
+  {
     pattern: 'submissions.all',
     publishes: ['master'],
     listens: ['master'],
@@ -256,7 +263,7 @@ export const subjectTable: readonly SubjectRow[] = [
     listens: ['master'],
     kind: 'request',
     description:
-      'Requests from agents to the leader: `inputs` of their tasks, `login` to authenticate a client of their HTTP port, `task` to relay a request of a task, and `leader` to find it without a session.',
+      'Requests from agents to the leader: `inputs` and `source` of their tasks, `login` to authenticate a client of their HTTP port, `task` to relay a request of a task, and `leader` to find it without a session.',
   },
 ];
 

@@ -97,7 +97,7 @@ const HOST_REPORTS = `${inboxPrefixes.master}.reports.`;
 /** Whether only servers publish and subscribe to this subject. */
 export function isPeerSubject(subject: string): boolean {
   if (subject.startsWith(HOST_REPORTS)) return true;
-  return /^[^._][^.]*\.(quorum\.(?!state)|(agent|master|history|secrets|submissions)\.)/.test(
+  return /^[^._][^.]*\.(quorum\.(?!state)|(agent|master|history|secrets|replicas|submissions)\.)/.test(
     subject,
   );
 }
@@ -229,7 +229,7 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
       host === undefined ? `${cluster}.agent.request.leader` : `${fromHost(host)}.seek`,
     relayFromHost: (host: string, subject: string) => `${fromHost(host)}.pass.${subject}`,
     leaderAnnouncement: () => `${cluster}.agent.all`,
-    agentRequest: (name: 'inputs' | 'login' | 'task' | 'use' | '*') =>
+    agentRequest: (name: 'inputs' | 'login' | 'source' | 'task' | 'use' | '*') =>
       `${cluster}.agent.request.${name}`,
     supervisors: (which: 'any' | 'all' | 'heard' | 'unheard') => `${cluster}.supervisors.${which}`,
     /** Where a coord or master meets another with its identity (docs/design/hosts.md#copies). */
@@ -241,6 +241,8 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
     hostReports: (host?: string) =>
       host === undefined ? `${HOST_REPORTS}${cluster}` : `${fromHost(host)}.report`,
     secrets: () => `${cluster}.secrets.all`,
+    sourceReplicas: (id: MasterId | undefined) =>
+      `${cluster}.replicas.sources.${id === undefined ? 'all' : `to.${id}`}`,
     submissions: () => `${cluster}.submissions.all`,
     historyAll: () => `${cluster}.history.all`,
     historyTo: (id: MasterId) => `${cluster}.history.to.${id}`,

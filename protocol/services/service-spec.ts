@@ -144,6 +144,7 @@ const taskFields = z.object(submitRequest.shape).omit({
   retry: true,
   revocable: true,
   singleton: true,
+  sourceOf: true,
   stdin: true,
   terminal: true,
   unreachableSeconds: true,

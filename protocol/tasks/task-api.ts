@@ -11,6 +11,7 @@ import {
   requestSchemas,
 } from '../core/endpoint.ts';
 import { limits } from '../core/limits.ts';
+import { sourceFields } from '../sources/fields.ts';
 import { parseIndices } from './arrays/index-ranges.ts';
 import {
   type ExecReply,
@@ -42,6 +43,11 @@ const rank = z
   .min(0)
   .max(limits.ranksPerTask - 1)
   .default(0);
+
+const retrySourceFields = {
+  source: sourceFields.source.describe('For a retry: the new task runs in a copy of this source'),
+  install: sourceFields.install.describe("For a retry: replaces the task's `install`"),
+};
 
 /** Only array values, dependencies and payloads (environment, secrets, files) may exceed the usual request size. */
 const submissionSizeLimits = {
@@ -152,6 +158,7 @@ export const taskEndpoints = {
         dryRun: z.boolean().optional().describe('Only counts the matching tasks'),
         graceSeconds: z.number().min(0).max(3600).optional().describe('Of `kill`'),
         changes: changes.optional().describe('Of `change`; optional for `retry`'),
+        ...retrySourceFields,
         idempotencyKey: submitRequest.shape.idempotencyKey.describe(
           'For `retry`: repeating the request with the same key returns the same tasks',
         ),
@@ -160,6 +167,10 @@ export const taskEndpoints = {
         (request) =>
           request.do === 'retry' || (request.do === 'change') === (request.changes !== undefined),
         'changes: required for "change", optional for "retry", and not allowed otherwise',
+      )
+      .refine(
+        (request) => request.do === 'retry' || (request.source ?? request.install) === undefined,
+        'source and install: only for "retry"',
       )
       .refine(
         (request) =>
@@ -186,7 +197,7 @@ export const taskEndpoints = {
       sparedServices?: readonly string[];
     }>(),
     permission: 'object',
-    audit: ({ changes: _, ...request }, { skipped }) =>
+    audit: ({ changes, source, install, ...request }, { skipped }) =>
       request.dryRun
         ? undefined
         : auditFrequent(auditSettings({ ...request, skipped: skipped?.count }).target),
@@ -201,6 +212,7 @@ export const taskEndpoints = {
         .optional()
         .describe('For an array: these elements, whatever their final state'),
       changes: changes.optional().describe('As for `task.change`; they apply to the new task'),
+      ...retrySourceFields,
       idempotencyKey: submitRequest.shape.idempotencyKey,
     }),
     /** Describes the new task, and how many elements it skips. */

@@ -6,6 +6,7 @@ import { constraints } from '../resources/constraints.ts';
 import { resourceRequest } from '../resources/resources.ts';
 import { validateRoleName } from '../resources/role-names.ts';
 import { unreachableSeconds } from '../resources/unreachable-wait.ts';
+import { findSourceConflict, isInsideSource, sourceFields, sourceOf } from '../sources/fields.ts';
 import { parseIndices } from './arrays/index-ranges.ts';
 import { countPorts, validateContainerRequest } from './spec/container-request.ts';
 import { executionFields } from './spec/execution-settings.ts';
@@ -123,6 +124,19 @@ export const submitRequest = z
       'A display name that can also be used to find the task; need not be unique',
     ),
     ...executionFields,
+    cwd: z
+      .string()
+      .max(limits.pathBytes)
+      .refine(
+        (path) => /^\/[^\0]*$/.test(path) || isInsideSource(path),
+        'an absolute directory path, or with a source a relative one without ".."',
+      )
+      .optional()
+      .describe(
+        'The working directory, as a path on the agent, or relative to the copy of `source`; default: that copy, or the sandbox',
+      ),
+    ...sourceFields,
+    sourceOf,
     sealedEnv: z
       .record(variableName, inherited)
       .optional()
@@ -307,7 +321,7 @@ export const submitRequest = z
     if (message !== undefined) context.addIssue({ code: 'custom', message });
   })
   .superRefine((request, context) => {
-    const message = findSecretConflict(request);
+    const message = findSecretConflict(request) ?? findSourceConflict(request);
     if (message !== undefined) context.addIssue({ code: 'custom', message });
   })
   .refine(({ gang, image, sandbox }) => !(gang?.mpi && (image !== undefined || sandbox)), {
@@ -335,6 +349,9 @@ export const submitRequest = z
   })
   .refine((request) => request.cwdMarker === undefined || request.cwd !== undefined, {
     message: 'cwdMarker: requires cwd',
+  })
+  .refine(({ cwdMarker, source, sourceOf }) => !(cwdMarker && (source ?? sourceOf)), {
+    message: 'cwdMarker: a task with a source needs no shared directory: omit this field',
   })
   .superRefine((request, context) => {
     const message = validateLimits(request.resources, request.limits);

@@ -125,6 +125,10 @@ const rows: readonly Row[] = [
   ['config.get', 'everybody', { key: 'colour' }],
   ['secret.set', 'submitters', { name: 'new', value: 'x' }],
   ['secret.set', 'ownerOrOperator', { name: 'token', value: 'x' }],
+  ['source.create', 'submitters', { files: { 'a.txt': 'a' } }],
+  ['source.missing', 'submitters', { hashes: '' }],
+  ['source.put', 'submitters', { batch: '' }],
+  ['source.commit', 'submitters', { id: '0'.repeat(64) }],
   ['secret.list', 'everybody', {}],
   ['secret.remove', 'ownerOrOperator', { name: 'token' }],
   ['config.list', 'everybody', {}],
@@ -183,6 +187,7 @@ const rows: readonly Row[] = [
 const agentEndpoints = [
   'agent.request.inputs',
   'agent.request.login',
+  'agent.request.source',
   'agent.request.task',
   'agent.request.images',
   'agent.request.use',

@@ -3,6 +3,7 @@
 import type { Offer } from '#protocol/frameworks/framework-events.ts';
 import { toMesos, withRevocableMark } from '#protocol/resources/mesos-resources.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
+import type { LaunchSource } from '#protocol/sources/fields.ts';
 import { toContainerInfo } from '#protocol/tasks/spec/container-request.ts';
 import type { ExecutionSettings } from '#protocol/tasks/spec/execution-settings.ts';
 import { pickProcessSettings } from '#protocol/tasks/spec/process-settings.ts';
@@ -36,6 +37,7 @@ export interface TaskDescription extends ExecutionSettings {
   /** Used by the `tasks` framework only; see `artifacts` and `inputs` of `TaskInfo`. */
   readonly artifacts?: DeclaredArtifacts;
   readonly inputs?: boolean;
+  readonly launchSource?: LaunchSource;
 
   readonly labels?: Readonly<Record<string, string>>;
 }
@@ -81,7 +83,7 @@ export function taskInfo(task: TaskDescription): TaskInfoInput {
 
 function toCommandInfo(task: TaskDescription): TaskInfoInput['command'] {
   const { command, argv, image, env, user, cwd, stdin, uris } = task;
-  const { output, artifacts, inputs, sealed, secretsId } = task;
+  const { output, artifacts, inputs, sealed, secretsId, launchSource } = task;
   // With an image, `arguments` does not repeat the program as argv[0].
   // A task with an image may have neither `command` nor `argv`, and then runs the image's own.
   const program =
@@ -95,6 +97,7 @@ function toCommandInfo(task: TaskDescription): TaskInfoInput['command'] {
     ...(user !== undefined && { user }),
     ...(stdin !== undefined && { input: stdin }),
     ...(cwd !== undefined && { working_directory: cwd }),
+    ...(launchSource !== undefined && { source: launchSource }),
     ...pickProcessSettings(task),
     ...(output !== undefined && { output }),
     ...(uris !== undefined && { uris: uris.map(toCommandUri) }),

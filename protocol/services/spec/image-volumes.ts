@@ -75,7 +75,7 @@ export function listMountTargets({ request, settings }: ImageService): string[] 
     ...(settings.volumes ?? []).map(({ name, path = name }) => path),
     ...listMounts(request).map(({ target }) => target),
     ...inMemory.map((text) => text.split(':')[0]!),
-    ...(request.cwd === undefined ? [] : [request.cwd]),
+    ...(request.cwd?.startsWith('/') ? [request.cwd] : []),
   ].map(normalizePath);
 }
 

@@ -101,6 +101,8 @@ export interface AttemptLocation {
   readonly attemptId: string;
   readonly user?: AccountId | undefined;
   readonly directory?: string | undefined;
+  /** Instead of `directory` for a task with a source: the path in its copy, `.` for the root. */
+  readonly sourceDirectory?: string | undefined;
   readonly output?: OutputFiles | undefined;
   /** The attempt's volumes: each id, and the path at which the task sees the volume. */
   readonly volumes?: readonly { readonly id: string; readonly path: string }[] | undefined;

@@ -9,6 +9,7 @@ import { accountName } from '../../auth/account-name.ts';
 import { limits } from '../../core/limits.ts';
 import { labels, launchResources } from '../../resources/mesos-resources.ts';
 import { namedVolumes } from '../../resources/volumes.ts';
+import { launchSource } from '../../sources/fields.ts';
 import { containerFields } from './container-info.ts';
 import { checkInfo, healthCheckInfo, NO_NETWORK, usesNetwork } from './health.ts';
 import { PMI_VARIABLES } from './mpi.ts';
@@ -157,6 +158,8 @@ export const taskInfo = z
         uris: commandUris.optional(),
         /** Mesozoo extension: the working directory. Default: the sandbox. */
         working_directory: directory.optional(),
+        /** `tasks` framework only: the command starts in a copy of this source. */
+        source: launchSource.optional(),
         ...processSettingFields,
         /** Mesozoo extension: files for stdout and stderr, instead of those in the sandbox. */
         output: outputFiles.optional(),

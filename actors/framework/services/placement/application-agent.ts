@@ -10,6 +10,7 @@ import { isLoopback } from '#actors/shared/http/server.ts';
 import { CRASH_LOOP_THRESHOLD } from '#machines/services/instance.ts';
 import { AUTO } from '#protocol/core/auto.ts';
 import { listMounts } from '#protocol/services/spec/mounts.ts';
+import { getHostDirectory } from '#protocol/sources/fields.ts';
 import { getParameterValues } from '#protocol/tasks/spec/docker-parameters.ts';
 import {
   type AgentBinding,
@@ -238,7 +239,8 @@ function needsItsHost(service: Service): boolean {
 
 /** The same path on another host would have other data. So would a volume of Docker's own. */
 export function listHostNeeds(definition: Definition): string[] {
-  const { cwd, container } = definition.request;
+  const { container } = definition.request;
+  const cwd = getHostDirectory(definition.request);
   const devices = getParameterValues(container?.parameters, 'device');
   return [
     ...listMounts(definition.request)

@@ -67,7 +67,9 @@ export function grantTaskFiles(
     attemptId: rankAttempt.attemptId,
     user,
     isUid,
-    directory: request.cwd,
+    ...(request.source === undefined
+      ? { directory: request.cwd }
+      : { sourceDirectory: request.cwd ?? '.' }),
     volumes: request.volumes?.flatMap(({ name: volume, path = volume }) => {
       const volumeId = deps.getVolumeId(volume, task.owner);
       // The volume no longer exists, for example because it was removed after the task had ended.

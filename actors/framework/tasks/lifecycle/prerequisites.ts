@@ -9,6 +9,7 @@ import { encodeAccount, parseRequestedAccount } from '#protocol/auth/accounts.ts
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { isWithin, listMounts } from '#protocol/services/spec/mounts.ts';
+import { getHostDirectory } from '#protocol/sources/fields.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 
 export function listPrerequisites(host: LaunchHost, task: Task): Prerequisite[] {
@@ -23,7 +24,8 @@ export function listRequestPrerequisites(
   { request, owner, payload }: Pick<Task, 'request' | 'owner' | 'payload'>,
   hasMarker: boolean,
 ): Prerequisite[] {
-  const { cwd, user, image, sandbox, volumes, output, container } = request;
+  const cwd = getHostDirectory(request);
+  const { user, image, sandbox, volumes, output, container } = request;
   const own = host.getAccount(owner);
   // A probe must not act as an account that the owner may not use.
   const account = owner === LOCAL_USER ? parseRequestedAccount(user, owner, own) : (own ?? user);
@@ -41,7 +43,8 @@ export function listRequestPrerequisites(
   for (const path of new Set(others))
     if (path?.startsWith('/') && path !== cwd) all.push({ kind: 'fileSystem', ...encoded, path });
   // Any other task enters its sandbox before its account changes.
-  const usesSandboxPath = sandbox || volumes?.length || (cwd && payload?.files.length);
+  const usesSandboxPath =
+    sandbox || request.source || volumes?.length || (cwd && payload?.files.length);
   if (image !== undefined) all.push({ kind: 'engine' });
   else if (account !== undefined && usesSandboxPath) all.push({ kind: 'sandbox', ...encoded });
   return all;

@@ -11,6 +11,7 @@ import { DEFAULT_CPUS } from '#protocol/resources/defaults.ts';
 import { toMesos } from '#protocol/resources/mesos-resources.ts';
 import { standardNames } from '#protocol/resources/names.ts';
 import { NOTHING, type Resources } from '#protocol/resources/resources.ts';
+import { getHostDirectory, SOURCE_VARIABLE, toLaunchSource } from '#protocol/sources/fields.ts';
 import { containerConstraints, countPorts } from '#protocol/tasks/spec/container-request.ts';
 import {
   buildMpiArgv,
@@ -56,6 +57,8 @@ export function toTaskInfo(task: Task, rank: number, inputs: boolean): TaskInfo 
     on: { agent_id: { value: agentId } },
     resources,
     labels: undefined,
+    cwd: getHostDirectory(request),
+    launchSource: toLaunchSource(request, task.owner),
     output: resolveOutputFiles(run),
     artifacts: declareArtifacts(task, run),
     inputs,
@@ -69,6 +72,7 @@ export function toTaskInfo(task: Task, rank: number, inputs: boolean): TaskInfo 
       ...buildTraceVariables(task),
       ...request.env,
       MESOZOO_TASK_NUMBER: String(task.order),
+      ...(request.source && { [SOURCE_VARIABLE]: request.source }),
       ...(elementNumber && { MESOZOO_ELEMENT_NUMBER: String(elementNumber) }),
       ...buildChangeVariables(task),
       ...(task.restarts && task.attempts > 1 && { MESOZOO_RESTARTS: String(task.restarts) }),

@@ -139,7 +139,8 @@ function explainObstacles(
     return {};
   const prerequisites = listPrerequisites(launches, task);
   // The directory of this user is probed with the agent's account at the submission.
-  if (task.owner === LOCAL_USER) prerequisites.push({ kind: 'directory', path: task.request.cwd });
+  if (task.owner === LOCAL_USER && task.request.source === undefined)
+    prerequisites.push({ kind: 'directory', path: task.request.cwd });
   const found = launches.obstacles.listFaults(prerequisites, task.request.constraints);
   const [first] = found;
   if (first === undefined) return {};

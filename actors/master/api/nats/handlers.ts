@@ -6,6 +6,7 @@ import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
 import { listTaskStats } from '../../relay/stats.ts';
 import type { SupervisorRelay } from '../../relay/supervisors.ts';
+import { createSourceHandlers } from '../../sources/handlers.ts';
 import { AgentRowCache } from '../overview/agent-rows.ts';
 import { listFrameworks } from '../overview/framework-rows.ts';
 import { buildOverview } from '../overview/overview.ts';
@@ -41,6 +42,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     ...createAgentHandlers(kernel.agentController),
     ...createVolumeHandlers(kernel, tasks),
     ...createUserHandlers(kernel.users, kernel.audit),
+    ...createSourceHandlers(),
     'framework.call': createFrameworkCallHandler(kernel),
     'task.stats': (request) =>
       listTaskStats(kernel.agents, request, request.taskId && tasks.resolveTaskId(request.taskId)),

@@ -308,6 +308,7 @@ function readTask(input: unknown): TaskInfo | string {
 
 function validateUnprivileged({ command, series }: TaskInfo): string | undefined {
   if (series !== undefined) return 'only submitted tasks may have the field "series": remove it';
+  if (command?.source !== undefined) return 'only submitted tasks may have a source: use "uris"';
   // A framework could copy the sealed variables of another user's task, and have them decrypted
   // into its own.
   if ((command?.sealed ?? command?.secrets ?? command?.secrets_id) === undefined) return undefined;
