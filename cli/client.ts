@@ -49,7 +49,7 @@ import {
   type SubmitEnvironment,
 } from './tasks/options/submit-environment.ts';
 import { killUnlessEnded, SUBMIT, submitTask, waitForResults } from './tasks/requests.ts';
-import { watchTaskEvents } from './tasks/stream.ts';
+import { watchTaskEvents } from './tasks/task-events.ts';
 
 /** A loop that is this far behind stops the reading of a task's output. */
 const UNREAD_ITEMS_MAX = 8;

@@ -11,7 +11,7 @@ import { exitCodes } from '../core/exit-codes.ts';
 import { printResult } from '../core/print-result.ts';
 import { decodeLines } from '../format/line-splitter.ts';
 import { keepControls } from '../format/sanitize.ts';
-import { type Stream, streamMarks } from '../tasks/stream.ts';
+import { type Stream, streamMarks } from '../tasks/stream-options.ts';
 import type { NoteSummary } from './file/notes.ts';
 import {
   formatChange,

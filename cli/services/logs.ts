@@ -8,7 +8,8 @@ import type { InstanceEnd, InstanceView, ServiceStatus } from '#protocol/service
 import { type Context, waitForReader } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { decodeLines, type Lines, prefixLines } from '../format/line-splitter.ts';
-import { followTask, type Stream, streamMarks } from '../tasks/stream.ts';
+import { followTask } from '../tasks/stream.ts';
+import { type Stream, streamMarks } from '../tasks/stream-options.ts';
 import { formatMessage } from './format.ts';
 import { pollStatus, runUntilInterrupt, send } from './requests.ts';
 

@@ -5,12 +5,9 @@ import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import {
-  followTask,
-  type TaskStreamHandlers,
-  type TaskStreamOptions,
-  watchTaskEvents,
-} from './stream.ts';
+import { followTask } from './stream.ts';
+import type { TaskStreamHandlers, TaskStreamOptions } from './stream-options.ts';
+import { watchTaskEvents } from './task-events.ts';
 
 /** The first and the final state come from requests, which are repeated if they are lost. */
 export async function followEvents(

@@ -1,7 +1,7 @@
 /** Prints a task's output as raw bytes, and keeps its attempts apart. */
 
 import type { Context } from '../core/context.ts';
-import type { Restart, Stream } from './stream.ts';
+import type { Restart, Stream } from './stream-options.ts';
 
 const NEWLINE = 0x0a;
 

@@ -18,7 +18,7 @@ import { formatLocalClock } from '../../format/times.ts';
 import { followEnds, readEnds } from '../../tasks/ends.ts';
 import { toEvent } from '../../tasks/follow.ts';
 import { findTask } from '../../tasks/lookup.ts';
-import { watchTaskEvents } from '../../tasks/stream.ts';
+import { watchTaskEvents } from '../../tasks/task-events.ts';
 
 const POLL_MS = 2_000;
 

@@ -6,7 +6,8 @@ import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { abbreviateIds } from '../../core/abbreviate.ts';
 import { sanitize } from '../../format/sanitize.ts';
-import { followTask, streamMarks, type TaskStreamHandlers } from '../../tasks/stream.ts';
+import { followTask } from '../../tasks/stream.ts';
+import { streamMarks, type TaskStreamHandlers } from '../../tasks/stream-options.ts';
 
 /** Enough for a stack trace of Node, which has its message at the top. */
 const LINES_MAX = 20;

@@ -14,15 +14,11 @@ import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { PrintingTurn, READ_BATCH_SIZE } from '../../tasks/arrays/printing-turn.ts';
 import { findTask, type TaskFilter } from '../../tasks/lookup.ts';
+import { formatDroppedOutput } from '../../tasks/output-errors.ts';
 import { OutputPrinter } from '../../tasks/output-printer.ts';
 import { listElements, type Selection, selectTasks } from '../../tasks/selector.ts';
-import {
-  followTask,
-  formatDroppedOutput,
-  type Restart,
-  type Stream,
-  type TaskStreamHandlers,
-} from '../../tasks/stream.ts';
+import { followTask } from '../../tasks/stream.ts';
+import type { Restart, Stream, TaskStreamHandlers } from '../../tasks/stream-options.ts';
 
 interface LogsOptions {
   readonly follow?: boolean;

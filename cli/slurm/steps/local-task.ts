@@ -18,7 +18,7 @@ import { ProcessTable } from '#runtime/agent/linux/process-table.ts';
 import { isPending } from '#runtime/agent/linux/signal-targets.ts';
 import { sendSignal } from '#runtime/agent/linux/signals.ts';
 import { getKernelNumbers } from '#runtime/agent/wrapper/kernel-numbers.ts';
-import type { Stream } from '../../tasks/stream.ts';
+import type { Stream } from '../../tasks/stream-options.ts';
 import { FAILED_STATUS } from '../pmi/server.ts';
 import { PmixEndpoint } from '../pmix/endpoint.ts';
 import type { PmixHandler } from '../pmix/messages.ts';

@@ -6,7 +6,7 @@ import { appendFileSync, constants, createReadStream, mkdirSync, openSync } from
 import { dirname, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { fillPattern, type PatternValues } from '#protocol/tasks/spec/file-patterns.ts';
-import type { Stream } from '../../tasks/stream.ts';
+import type { Stream } from '../../tasks/stream-options.ts';
 import type { Options } from '../getopt.ts';
 import type { OutputHandler } from './local-task.ts';
 

@@ -19,7 +19,7 @@ import {
   table,
   union,
 } from '#protocol/core/checks.ts';
-import type { Stream } from '../../tasks/stream.ts';
+import type { Stream } from '../../tasks/stream-options.ts';
 import { isPmixMessage, type PmixMessage } from '../pmix/messages.ts';
 import type { Environment } from './current-job.ts';
 import type { TaskEnd, TaskSpec } from './local-task.ts';

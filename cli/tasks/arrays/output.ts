@@ -9,15 +9,10 @@ import type { TaskView, Used } from '#protocol/tasks/task-views.ts';
 import { formatTaskNumber, type TaskRef } from '#protocol/tasks/text/task-label.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { listTasks } from '../lookup.ts';
-import {
-  followTask,
-  formatDroppedOutput,
-  formatMissedOutput,
-  readEndedOutput,
-  type Stream,
-  type TaskStreamHandlers,
-  watchTaskEvents,
-} from '../stream.ts';
+import { formatDroppedOutput, formatMissedOutput } from '../output-errors.ts';
+import { followTask, readEndedOutput } from '../stream.ts';
+import type { Stream, TaskStreamHandlers } from '../stream-options.ts';
+import { watchTaskEvents } from '../task-events.ts';
 import { PrintingTurn, READ_BATCH_SIZE } from './printing-turn.ts';
 
 const BATCH_DELAY_MS = 100;

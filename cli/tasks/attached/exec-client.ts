@@ -19,7 +19,7 @@ import { type ErrorCode, isTransient, type MesozooError } from '#protocol/core/e
 import type { CallRequest } from '#protocol/nats/calls.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import type { InputSource, Output } from '../../core/context.ts';
-import type { Stream } from '../stream.ts';
+import type { Stream } from '../stream-options.ts';
 import { Attachment } from './attachment.ts';
 import { probeAgent } from './probe-agent.ts';
 import { ReplayedInput } from './replayed-input.ts';

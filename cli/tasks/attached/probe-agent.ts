@@ -1,7 +1,7 @@
 /** Finds out through the master why the agent of an attachment is silent. */
 import { isTransient, MesozooError } from '#protocol/core/errors.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import { hasNoOutput } from '../stream.ts';
+import { hasNoOutput } from '../output-errors.ts';
 
 /** `unreachable`: the master or the agent does not answer, and the attempt may still run. */
 export async function probeAgent(

@@ -14,8 +14,9 @@ import {
   type Interrupt,
   waitForReader,
 } from '../../core/context.ts';
+import { formatDroppedOutput } from '../output-errors.ts';
 import { OutputPrinter } from '../output-printer.ts';
-import { followTask, formatDroppedOutput } from '../stream.ts';
+import { followTask } from '../stream.ts';
 import { type Attachment, attach } from './attachment.ts';
 import { withEscape } from './escape.ts';
 import { TaskInput } from './task-input.ts';

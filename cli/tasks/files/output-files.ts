@@ -7,12 +7,8 @@ import { toFileError } from '#runtime/agent/file-readers/file-errors.ts';
 import { readChunks } from '#runtime/agent/task-files/chunks.ts';
 import type { FileRequester } from '#runtime/agent/task-files/client.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
-import {
-  followTask,
-  type Stream,
-  type TaskStreamHandlers,
-  type TaskStreamOptions,
-} from '../stream.ts';
+import { followTask } from '../stream.ts';
+import type { Stream, TaskStreamHandlers, TaskStreamOptions } from '../stream-options.ts';
 import { findTail } from '../tail.ts';
 import { openTaskDirectory } from '../task-directory.ts';
 

@@ -10,17 +10,16 @@ import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import type { Connection, RequestOptions } from '#runtime/nats/client-connection.ts';
 import { type Lines, prefixLines } from '../../format/line-splitter.ts';
 import { sanitize } from '../../format/sanitize.ts';
+import { formatDroppedOutput, formatMissedOutput } from '../output-errors.ts';
 import { createRunKey, killUnlessEnded, submitTask } from '../requests.ts';
+import { followTask } from '../stream.ts';
 import {
-  followTask,
-  formatDroppedOutput,
-  formatMissedOutput,
   type Stream,
   streamMarks,
   type TaskStreamHandlers,
   type TaskStreamOptions,
-  watchTaskEvents,
-} from '../stream.ts';
+} from '../stream-options.ts';
+import { watchTaskEvents } from '../task-events.ts';
 import { FollowDelays } from './follow-delays.ts';
 import type { Job } from './job.ts';
 import { type SubmittedTask, submitJob } from './submit.ts';
