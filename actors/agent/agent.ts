@@ -19,7 +19,7 @@ import { RecordCipher } from '../shared/auth/record-cipher.ts';
 import { Seal } from '../shared/auth/seal.ts';
 import type { MetricFamily } from '../shared/prometheus.ts';
 import { startHttpServer } from './api/server.ts';
-import { hasUris, isTaskRequest } from './attempts/attempt-files.ts';
+import { hasFetchedFiles, isTaskRequest } from './attempts/attempt-files.ts';
 import { AttemptHooks, type AttemptHooksDeps } from './attempts/attempt-hooks.ts';
 import { AttemptManager } from './attempts/attempt-manager.ts';
 import {
@@ -165,7 +165,7 @@ export class AgentActor implements Actor {
         // An attempt that never started has a sandbox only if files were fetched for it.
         // Recovery does not restore `started` for an attempt that had ended.
         const isRecovered = this.replayed?.attempts.has(attempt.attemptId);
-        if (attempt.started !== undefined || hasUris(attempt) || isRecovered)
+        if (attempt.started !== undefined || hasFetchedFiles(attempt) || isRecovered)
           this.sandboxes.keep(attempt.attemptId);
       },
     });

@@ -229,6 +229,7 @@ void runProcess({
       sandboxes,
       discard: (directory) => processes.trash.add(directory),
       runAsRoot: processes.runAsRoot,
+      processes,
       images: processes.pulledImages,
       limits: config,
     });

@@ -82,6 +82,11 @@ export interface LaunchSpec extends ProcessSettings {
   readonly container?: ContainerSpec | undefined;
   /** The working directory; defaults to the sandbox. The launch fails if it cannot be entered. */
   readonly directory?: string;
+  /**
+   * Set if the sandbox has a copy of a source. The command starts in its relative `directory`. With
+   * `hasInstall`, the programs that package managers install there come first on the PATH.
+   */
+  readonly source?: { readonly directory: string; readonly hasInstall: boolean } | undefined;
   /** Checked just before the start. */
   readonly prerequisites?: readonly Prerequisite[] | undefined;
   /**

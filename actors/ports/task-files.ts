@@ -8,6 +8,7 @@ import type { DeclaredArtifacts, TaskInfo } from '#protocol/tasks/spec/task-info
 import type { HttpResponse } from './actor.ts';
 import type { LaunchFailure } from './processes.ts';
 import { type SandboxFiles, wrapSandboxFiles } from './sandbox-files.ts';
+import { type Sources, wrapSources } from './sources.ts';
 
 /** Directories with the artifacts of an attempt's dependencies. */
 export interface Inputs {
@@ -113,6 +114,7 @@ export interface TaskFiles {
   readonly artifacts?: KeptDirectories | undefined;
   readonly rotation: OutputRotation;
   readonly sandboxes: SandboxFiles;
+  readonly sources: Sources;
 }
 
 /** Routes each callback through the actor's mailbox (`input`). */
@@ -128,6 +130,7 @@ export function wrapTaskFiles(files: TaskFiles, input: (call: () => void) => voi
     artifacts: files.artifacts,
     rotation: files.rotation,
     sandboxes: wrapSandboxFiles(files.sandboxes, input),
+    sources: wrapSources(files.sources, input),
     finalize: (exit, done) => files.finalize(exit, (failure) => input(() => done(failure))),
     dropInputs: (attemptId) => files.dropInputs(attemptId),
   };

@@ -13,6 +13,7 @@ const events = {
   FINALIZATION_BEGUN: { type: 'FINALIZATION_BEGUN' },
   FINALIZED: { type: 'FINALIZED' },
   REFUSED: { type: 'REFUSED' },
+  STEP_BEGUN: { type: 'STEP_BEGUN' },
   STARTED: { type: 'STARTED' },
   LAUNCH_FAILED: { type: 'LAUNCH_FAILED' },
   KILL_REQUESTED: { type: 'KILL_REQUESTED', graceMs: 5000 },
@@ -53,6 +54,7 @@ const table: Record<string, Partial<Record<Name, string>>> = {
   'waiting.forRegistration': whileWaiting,
   'waiting.forGroup': whileWaiting,
   launching: {
+    STEP_BEGUN: 'launching',
     STARTED: 'running',
     LAUNCH_FAILED: 'ended',
     KILL_REQUESTED: 'cancelling',

@@ -28,6 +28,8 @@ export type AttemptEvent =
   | { readonly type: 'LAUNCH_ALLOWED' }
   /** The attempt will not run here: it does not fit, is invalid, or is unknown. */
   | { readonly type: 'REFUSED' }
+  /** The launch has begun to fetch its source, or to wait for its install. */
+  | { readonly type: 'STEP_BEGUN' }
   | { readonly type: 'STARTED' }
   | { readonly type: 'LAUNCH_FAILED' }
   /** The master, the task's deadline or the agent's shutdown requests a kill. */
@@ -51,6 +53,7 @@ export const attemptMachine = setup({
   actions: {
     launch: () => undefined,
     reportStarting: () => undefined,
+    reportStep: () => undefined,
     reportRunning: () => undefined,
     reportKilling: () => undefined,
     reportEnd: () => undefined,
@@ -122,6 +125,7 @@ export const attemptMachine = setup({
       entry: 'launch',
       after: { slowLaunch: { actions: 'reportStarting' } },
       on: {
+        STEP_BEGUN: { actions: 'reportStep' },
         STARTED: 'running',
         LAUNCH_FAILED: 'ended',
         KILL_REQUESTED: { target: 'cancelling', actions: 'setGrace' },

@@ -49,6 +49,7 @@ export const attemptCharts: readonly Chart[] = [
         'the attempt starts only with the rest of its group, and after its executor',
       LAUNCH_ALLOWED: 'the launch has been written to disk, and nothing else holds it back',
       REFUSED: 'the agent rejects the attempt: it does not fit, or it is unknown',
+      STEP_BEGUN: 'the launch has begun to fetch its source, or to wait for its install',
       STARTED: 'the attempt’s process is running',
       LAUNCH_FAILED: 'the process could not be started',
       KILL_REQUESTED: 'the master, the task’s deadline or the agent’s shutdown requires a kill',

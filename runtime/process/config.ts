@@ -398,6 +398,8 @@ const schemas = {
       fetchSeconds: integer.min(1).max(604_800).default(3600),
       fetchStallSeconds: integer.min(1).max(604_800).default(60),
       fetchCacheMib: integer.min(0).default(2048),
+      /** The size of the cache of sources and of the results of their installs. */
+      sourceCacheMib: integer.min(0).default(10_240),
     })
     .superRefine(requireAgentSecrets, { when: () => true }),
 } as const;

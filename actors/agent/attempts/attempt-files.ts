@@ -4,7 +4,8 @@
  * simulation, where an agent may run without that port.
  */
 
-import type { LaunchFailure } from '../../ports/processes.ts';
+import type { LaunchFailure, LaunchSpec } from '../../ports/processes.ts';
+import type { SourceStep } from '../../ports/sources.ts';
 import type { EndCauses, Inputs, TaskFiles } from '../../ports/task-files.ts';
 import { getTimeoutMs } from '../launch/launch-spec.ts';
 import type { Attempt } from '../model/attempt.ts';
@@ -13,17 +14,32 @@ import { getTaskAccount } from '../model/task.ts';
 
 const MESSAGE_MAX = 1024;
 
+const stepMessages: Readonly<Record<SourceStep, string>> = {
+  fetching: 'its agent is fetching its source',
+  installing: 'its agent is installing its dependencies',
+};
+
+export interface InputHandlers {
+  /** Returns the attempt's launch, from which that of an install is derived. */
+  describe(): LaunchSpec;
+  /** Called when `getStartingStatus` has changed. */
+  onStep(): void;
+  ready(inputs?: Inputs): void;
+  failed(result: LaunchFailure): void;
+}
+
 /**
- * Fetches the task's `uris`, then the artifacts of its dependencies. Calls `ready` or `failed`;
- * `ready` synchronously if there is nothing to fetch.
+ * Fetches the task's `uris`, then its source, then the artifacts of its dependencies. Calls `ready`
+ * or `failed`; `ready` synchronously if there is nothing to fetch.
  */
 export function fetchInputs(
   files: TaskFiles | undefined,
   attempt: Attempt,
-  ready: (inputs?: Inputs) => void,
-  failed: (result: LaunchFailure) => void,
+  handlers: InputHandlers,
 ): void {
-  const next = () => fetchArtifacts(files, attempt, ready, failed);
+  const { ready, failed } = handlers;
+  const next = () =>
+    prepareSource(files, attempt, handlers, () => fetchArtifacts(files, attempt, ready, failed));
   if (files === undefined || !hasUris(attempt)) {
     next();
     return;
@@ -40,9 +56,45 @@ export function fetchInputs(
   });
 }
 
-/** An attempt with URIs may have a sandbox even if it never started. */
-export function hasUris({ task }: Attempt): boolean {
+/** Such an attempt may have a sandbox even if it never started. */
+export function hasFetchedFiles(attempt: Attempt): boolean {
+  return hasUris(attempt) || hasSource(attempt);
+}
+
+export function hasSource({ task }: Attempt): boolean {
+  return task?.info.command?.source !== undefined;
+}
+
+export function getStartingStatus({ sourceStep }: Attempt): Status {
+  return { state: 'TASK_STARTING', ...(sourceStep && { message: stepMessages[sourceStep] }) };
+}
+
+function hasUris({ task }: Attempt): boolean {
   return Boolean(task?.info.command?.uris?.length);
+}
+
+function prepareSource(
+  files: TaskFiles | undefined,
+  attempt: Attempt,
+  { describe, onStep, failed }: InputHandlers,
+  ready: () => void,
+): void {
+  const { source } = attempt.task!.info.command!;
+  if (files === undefined || source === undefined) {
+    ready();
+    return;
+  }
+  attempt.transfer = files.sources.prepare(
+    { source, spec: describe(), hasUris: hasUris(attempt) },
+    (step) => {
+      attempt.sourceStep = step;
+      onStep();
+    },
+    (failure) => {
+      if (failure === undefined && attempt.stopping === undefined) ready();
+      else failed(failure ?? { failure: 'it was killed' });
+    },
+  );
 }
 
 function fetchArtifacts(
@@ -89,6 +141,7 @@ export function storeResults(
     attemptId: attempt.attemptId,
     user: getTaskAccount(attempt.task!),
     directory,
+    sourceDirectory: attempt.task!.info.command!.source?.directory,
     output,
     exitCode,
     causes,

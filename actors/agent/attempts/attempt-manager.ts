@@ -45,6 +45,7 @@ import type { Uptime } from '../model/run-time.ts';
 import type { Status, Verdict } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
 import type { StatusUpdateManager } from '../status-updates/status-update-manager.ts';
+import { getStartingStatus, hasSource } from './attempt-files.ts';
 import type { AttemptHooks } from './attempt-hooks.ts';
 import { AttemptRunner } from './attempt-runner.ts';
 import type { HostFailureDeps } from './host-failure.ts';
@@ -118,7 +119,12 @@ export class AttemptManager implements AttemptLookup {
     this.machine = attemptMachine.provide({
       actions: {
         launch: withAttempt((attempt) => this.runner.launch(attempt)),
-        reportStarting: withAttempt((attempt) => this.report(attempt, { state: 'TASK_STARTING' })),
+        reportStarting: withAttempt((attempt) => this.report(attempt, getStartingStatus(attempt))),
+        // A launch that is not slow yet reports nothing.
+        reportStep: withAttempt((attempt) => {
+          if (deps.updates.last(attempt.attemptId)?.state === 'TASK_STARTING')
+            this.report(attempt, getStartingStatus(attempt));
+        }),
         reportRunning: withAttempt((attempt) =>
           this.report(attempt, this.runner.getRunningStatus(attempt)),
         ),
@@ -369,6 +375,7 @@ export class AttemptManager implements AttemptLookup {
     this.deps.updates.forget(attemptId);
     this.tombstones.add(attemptId);
     if (attempt.task?.info.command?.inputs) this.deps.files?.dropInputs(attemptId);
+    if (hasSource(attempt)) this.deps.files?.sources.release(attemptId);
     this.hooks.volumes.onRemoved(attempt);
     this.deps.onRemoved(attempt);
     this.deps.onChanged();
@@ -432,8 +439,9 @@ export class AttemptManager implements AttemptLookup {
     // Only a custom executor reports the non-terminal states of its tasks.
     if (attempt.task?.executor === 'custom' && !isFinal(status.state)) return;
     if (attempt.stopping?.cause === 'abandoned') return;
-    const before = this.deps.updates.last(attemptId)?.state;
-    if (before === status.state) return;
+    const { state: before, message } = this.deps.updates.last(attemptId) ?? {};
+    const isNextStep = before === 'TASK_STARTING' && message !== status.message;
+    if (before === status.state && !isNextStep) return;
     assert(
       before === undefined || !isFinal(before),
       `attempt ${attemptId} has ended as ${before}, and cannot become ${status.state}`,

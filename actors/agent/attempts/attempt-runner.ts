@@ -56,7 +56,7 @@ import {
   type Verdict,
 } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
-import { fetchInputs, storeResults } from './attempt-files.ts';
+import { fetchInputs, hasSource, storeResults } from './attempt-files.ts';
 import type { AttemptHooks } from './attempt-hooks.ts';
 import { Deadlines } from './deadlines.ts';
 import { checkHostAfterFailure, type HostFailureDeps } from './host-failure.ts';
@@ -210,24 +210,28 @@ export class AttemptRunner implements AttemptControl {
     });
     this.preparations.set(attempt, preparation);
     const onLaunched = (result: Launched) => this.onLaunched(attempt, result);
-    fetchInputs(
-      this.deps.files,
-      attempt,
-      (inputs) => {
+    fetchInputs(this.deps.files, attempt, {
+      describe: () => this.getProcessExecutor(attempt).describe!(attempt.task!),
+      onStep: () => attempt.lifecycle.trySend({ type: 'STEP_BEGUN' }),
+      ready: (inputs) => {
         const start = () => {
           const task = attempt.isPromoted ? { ...attempt.task!, revocable: false } : attempt.task!;
           this.getProcessExecutor(attempt).launch(task, onLaunched, inputs);
         };
         this.hooks.volumes.prepare(attempt, start, onLaunched);
       },
-      onLaunched,
-    );
+      failed: onLaunched,
+    });
   }
 
   /** Call at a shutdown, which would otherwise wait for a launch that hangs. */
   giveUpSlowLaunches(): void {
     this.deps.clock.after(LAUNCH_EXPECTED_MS, () => {
-      for (const preparation of this.preparations.values()) preparation.giveUp();
+      for (const [attempt, preparation] of this.preparations) {
+        preparation.giveUp();
+        // An install does not outlive the agent, so the task would gain nothing by staying here.
+        if (hasSource(attempt)) attempt.transfer?.cancel();
+      }
     });
   }
 

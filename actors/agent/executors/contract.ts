@@ -13,6 +13,7 @@ import type { TcpEnds } from '../../ports/actor.ts';
 import type { ExecHandlers, ExecProcess, ExecSpec, ProbeTarget } from '../../ports/exec.ts';
 import type {
   LaunchFailure,
+  LaunchSpec,
   ProcessEnd,
   ProcessUsage,
   Recipients,
@@ -33,6 +34,8 @@ export interface ProcessBackedExecutor<Own extends Handle = Handle> {
   readonly instant: false;
   /** Called once per attempt, after the task is checkpointed. */
   launch(task: AssignedTask, started: (result: Launched<Own>) => void, inputs?: Inputs): void;
+  /** Returns the process that `launch` would start, without its inputs and volumes. */
+  describe?(task: AssignedTask): LaunchSpec;
   /**
    * Finds an attempt that a previous agent process may have launched. `undefined` guarantees that
    * it has not run, and will not until `launch` is called again.

@@ -55,6 +55,7 @@ export function processExecutor(
       const settings = { prerequisites, syncAfterMs, redirectsOutput, isOutputLog };
       processes.launch({ ...withPrelude(spec, lines), ...settings }, started);
     },
+    describe: (task) => buildInterpolatedSpec(task, host, seal).spec,
     execInTask: (task, _, exec, handlers) => {
       const filled = buildInterpolatedSpec(task, host, seal, exec);
       const spec = addVariables(filled.spec, task.attemptId);

@@ -86,7 +86,7 @@ export class TaskParser {
 export function buildLaunchSpec(task: AssignedTask, hostname: string, seal: Seal): LaunchSpec {
   const { attemptId, info, gpus } = task;
   const user = getTaskAccount(task);
-  const { working_directory: directory, sealed, secrets } = info.command!;
+  const { working_directory: directory, sealed, secrets, source } = info.command!;
   const secretPayload = secrets === undefined ? undefined : seal.unseal(secrets);
   const payload = sealed === undefined ? undefined : seal.unseal(sealed);
   const files = [...(payload?.files ?? []), ...(secretPayload?.files ?? [])];
@@ -98,6 +98,9 @@ export function buildLaunchSpec(task: AssignedTask, hostname: string, seal: Seal
     env: buildEnvironment(task, hostname, payload?.variables, secretPayload?.variables),
     ...(user !== undefined && { user }),
     ...(directory !== undefined && { directory }),
+    ...(source && {
+      source: { directory: source.directory ?? '.', hasInstall: source.install !== undefined },
+    }),
     ...pickProcessSettings(info.command!),
     ...(getInstance({ task }) && { graceMs: getKillGraceMs({ task }) }),
     ...(files.length > 0 && { files: decodeFiles(files) }),
@@ -187,6 +190,9 @@ function buildEnvironment(
     // The user as whom `mesozoo` commands inside the task log in on this host.
     ...(owner !== undefined && { MESOZOO_OWNER: owner }),
   };
+  // The submitter's virtual environment would take the place of the installed one.
+  if (command?.source?.install && !variables.some(({ name }) => name === 'VIRTUAL_ENV'))
+    delete environment.VIRTUAL_ENV;
   // An image has its own defaults.
   if (getImage(container) === undefined)
     for (const [name, value] of Object.entries(DEFAULTS)) environment[name] ??= value;

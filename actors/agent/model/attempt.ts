@@ -15,6 +15,7 @@ import { getTaskGraceMs } from '#protocol/tasks/spec/task-info.ts';
 import { formatExitCode, withMemoryKill } from '#protocol/tasks/text/format-result.ts';
 import type { Lifecycle } from '../../core/lifecycle.ts';
 import type { ProcessEnd } from '../../ports/processes.ts';
+import type { SourceStep } from '../../ports/sources.ts';
 import type { Moment } from './run-time.ts';
 import type { Status, Stopping } from './status.ts';
 import type { AssignedTask } from './task.ts';
@@ -75,6 +76,8 @@ export interface Attempt {
   killedAfterMs?: number;
   /** The terminal status. Set before the statechart receives the event that ends the attempt. */
   end?: Status;
+  /** What the copy of its source waits for, or has waited for last. */
+  sourceStep?: SourceStep;
   /** A file transfer in progress, before the start or after the exit. */
   transfer?: { cancel(): void } | undefined;
   /** Set at the start if the task has checks. */

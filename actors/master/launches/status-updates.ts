@@ -160,11 +160,12 @@ export class StatusUpdateHandler {
     if (update.checks !== undefined) launch.checks = update.checks;
     // A running task reports TASK_RUNNING again when the result of a check changes, or when its
     // custom executor sends another status. That is no transition, but the framework must get it.
-    if (
-      (update.checks ?? update.details) &&
-      update.state === 'TASK_RUNNING' &&
-      launch.chart.state === update.state
-    )
+    // Likewise, a task with a source reports TASK_STARTING again for each step of its launch.
+    const isRepeatable =
+      update.state === 'TASK_RUNNING'
+        ? (update.checks ?? update.details)
+        : update.state === 'TASK_STARTING' && launch.info.command?.source;
+    if (isRepeatable && launch.chart.state === update.state)
       this.deps.launchLifecycle.sendStatus(launch, { ...update, source: 'SOURCE_EXECUTOR' });
     else if (event !== undefined && this.deps.launchLifecycle.accepts(launch, event))
       this.deps.launchLifecycle.send(launch, event, {

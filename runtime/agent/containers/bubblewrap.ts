@@ -14,6 +14,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { taskSignals } from '#protocol/tasks/spec/signals.ts';
 import { compareByAge, readAllStats } from '../linux/proc.ts';
 import { findProgram } from '../linux/programs.ts';
+import { getStartDirectory } from '../sandbox/source-paths.ts';
 import { toDevicePath } from './docker/create-body.ts';
 import type { LaunchContext, PreparedLaunch } from './launch/prepared.ts';
 
@@ -59,7 +60,7 @@ export function prepareSandbox(
     ...(hostname === undefined ? [] : ['--hostname', hostname]),
     ...(spec.devices?.given ?? []).flatMap((path) => ['--dev-bind-try', path, toDevicePath(path)]),
     ...mounts.flat(),
-    ...['--chdir', spec.directory ?? work, '--'],
+    ...['--chdir', getStartDirectory(spec, work), '--'],
     ...(typeof spec.input === 'object' ? buildForegroundArgs() : []),
   ];
   // The prelude may need the working directory. Without a prelude the directory may be a mount that

@@ -14,6 +14,7 @@ import type { CgroupRequest } from '../cgroups/cgroup-manager.ts';
 import { computeOomAdjustment } from '../cgroups/oom-score.ts';
 import { formatOwner, type User } from '../host/users.ts';
 import { getRecordPath } from '../sandbox/layout.ts';
+import { getStartDirectory, withInstalledPrograms } from '../sandbox/source-paths.ts';
 import type { TemporaryDirectory } from '../sandbox/temporary.ts';
 import { listFields, type NamedFields, type WrapperRequest } from '../wrapper/request.ts';
 
@@ -67,7 +68,7 @@ export function buildWrapperRequest(
   const named: NamedFields = {
     records: getRecordPath(run, ''),
     work,
-    directory: spec.directory ?? work,
+    directory: getStartDirectory(spec, work),
     umask: spec.umask ?? '',
     owner,
     keeps_account: spec.runsAsAgent ? 'keeps' : '',
@@ -97,7 +98,8 @@ export function isOtherAccount(user: User | undefined): user is User {
 }
 
 /** Adds the sandbox and directory variables. HOME defaults to the sandbox. */
-function buildEnvironment({ env, directory }: LaunchSpec, { work, temporary }: RunContext) {
+function buildEnvironment(spec: LaunchSpec, { work, temporary }: RunContext) {
+  const env = withInstalledPrograms(spec.env, spec, work);
   const environment = new Map([['HOME', work]]);
   if (temporary !== undefined) environment.set('TMPDIR', temporary.link ?? temporary.directory);
   for (const name of Object.keys(env)) environment.set(name, env[name]!);
@@ -110,7 +112,7 @@ function buildEnvironment({ env, directory }: LaunchSpec, { work, temporary }: R
   return environment
     .set('MESOZOO_SANDBOX', work)
     .set('MESOS_SANDBOX', work)
-    .set('PWD', directory ?? work);
+    .set('PWD', getStartDirectory(spec, work));
 }
 
 function buildLimits({ limits }: LaunchSpec): string {

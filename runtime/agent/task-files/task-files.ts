@@ -42,6 +42,8 @@ import { removeDirectories } from '../host/remove-directories.ts';
 import { OutputRotator } from '../rotation/rotation.ts';
 import { adjustReserve, freeDisk } from '../sandbox/disk-reserve.ts';
 import { getWorkDirectory } from '../sandbox/layout.ts';
+import type { InstallProcesses } from '../sources/installer.ts';
+import { LocalSources } from '../sources/sources.ts';
 import { VolumeExporter } from '../volume-transfer/exporter.ts';
 import { ArtifactStore } from './artifact-store.ts';
 import {
@@ -77,9 +79,15 @@ export interface TaskFilesOptions extends Pick<ServerDeps, 'runAsRoot'> {
   readonly sandboxes: string;
   /** Immediately removes a directory under `sandboxes`. */
   readonly discard: (directory: string) => void;
+  readonly processes: InstallProcesses;
   readonly limits: Pick<
     ProcessConfig<'agent'>,
-    'streamMib' | 'fetchMib' | 'fetchSeconds' | 'fetchStallSeconds' | 'fetchCacheMib'
+    | 'streamMib'
+    | 'fetchMib'
+    | 'fetchSeconds'
+    | 'fetchStallSeconds'
+    | 'fetchCacheMib'
+    | 'sourceCacheMib'
   >;
 }
 
@@ -87,6 +95,7 @@ export class LocalTaskFiles implements TaskFiles {
   readonly rotation: OutputRotator;
   readonly sandboxes: TaskFiles['sandboxes'];
   readonly artifacts: TaskFiles['artifacts'];
+  readonly sources: LocalSources;
   private readonly fetcher: Fetcher;
   private readonly ports: Ports;
   private readonly options: TaskFilesOptions;
@@ -123,6 +132,16 @@ export class LocalTaskFiles implements TaskFiles {
       timeoutMs: limits.fetchSeconds * 1000,
       stallMs: limits.fetchStallSeconds * 1000,
       readZnode: (path, signal) => this.readZnode(path, signal),
+    });
+    this.sources = new LocalSources({
+      sandboxes,
+      discard,
+      processes: options.processes,
+      requestObjects: ({ id, owner, grant = '' }, hashes) =>
+        this.requests.call('agent.request.source', { id, owner, grant, hashes }),
+      resolveUser: (account) => this.readers.resolveOtherUser(account),
+      cacheBytes: limits.sourceCacheMib * MIB,
+      installTimeoutMs: limits.fetchSeconds * 1000,
     });
   }
 
@@ -172,6 +191,7 @@ export class LocalTaskFiles implements TaskFiles {
         .catch(this.warn);
     });
     this.opened = { agentId, server, subscription };
+    this.sources.open(attemptIds);
     for (const attemptId of listAttemptsWithInputs(this.inputs))
       if (!attemptIds.includes(attemptId)) this.dropInputs(attemptId);
   }
@@ -227,6 +247,7 @@ export class LocalTaskFiles implements TaskFiles {
     try {
       adjustReserve(this.options.data);
       this.fetcher.cache.evict(missingBytes());
+      this.sources.collect(missingBytes());
       // What can be fetched again goes before anybody's output.
       const isCollectingImages = this.options.images?.collect({
         clock: this.ports.clock,
@@ -295,6 +316,7 @@ export class LocalTaskFiles implements TaskFiles {
 
   close(): void {
     for (const transfer of this.transfers) transfer.abort();
+    this.sources.close();
     this.opened?.subscription.unsubscribe();
     this.requests.close();
     this.readers.close();
@@ -419,10 +441,12 @@ export class LocalTaskFiles implements TaskFiles {
     };
   };
 
-  private readonly getRoots = ({ attemptId, directory }: AttemptLocation): readonly string[] => [
-    ...(directory === undefined ? [] : [directory]),
-    getWorkDirectory(join(this.options.sandboxes, attemptId)),
-  ];
+  private readonly getRoots = (location: AttemptLocation): readonly string[] => {
+    const { attemptId, directory, sourceDirectory = '.' } = location;
+    const work = getWorkDirectory(join(this.options.sandboxes, attemptId));
+    const first = directory ?? resolve(work, sourceDirectory);
+    return directory === undefined && first === work ? [work] : [first, work];
+  };
 
   private readonly expandPattern = ({ user }: AttemptLocation, pattern: string): string =>
     finishPattern(pattern, String(user ?? this.account));

@@ -209,6 +209,10 @@ export class AttemptController implements LaunchListener {
     const wallSeconds = status.used?.wallSeconds;
     if (wallSeconds !== undefined)
       attempt.startedAtMs &&= Math.round((status.timestamp - wallSeconds) * 1000);
+    if (status.state === 'TASK_STARTING' && task.chart.value === 'starting') {
+      task.message = status.message;
+      this.deps.taskStore.markDirty(task);
+    }
     trackGivenUp(task, status);
     if (rank === undefined) this.applyStatus(task, attempt, status);
     else this.gangs.applyStatus(task, attempt as Gang, rank, status);

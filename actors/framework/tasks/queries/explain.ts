@@ -315,7 +315,7 @@ function explainState(deps: ExplainDeps, task: Task): Explanation {
       };
     case 'starting':
       return {
-        summary: `${where} is starting; the artifacts of its dependencies are fetched first`,
+        summary: `${where} is starting; ${(task.request.source && task.message) ?? 'the artifacts of its dependencies are fetched first'}`,
         waitingFor: 'agent',
       };
     case 'running':

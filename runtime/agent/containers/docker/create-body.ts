@@ -9,6 +9,7 @@ import { MIB } from '#protocol/core/units.ts';
 import { computeOomAdjustment } from '../../cgroups/oom-score.ts';
 import { toCpuShares } from '../../cgroups/settings.ts';
 import type { User } from '../../host/users.ts';
+import { getStartDirectory, withInstalledPrograms } from '../../sandbox/source-paths.ts';
 import type { DeviceRequest } from '../launch/gpus.ts';
 import type { UserMode } from './image-user.ts';
 import type { Image } from './images.ts';
@@ -16,7 +17,7 @@ import { parsePairs, RunParameters } from './parameters.ts';
 import type { EngineProfile } from './profile.ts';
 
 /** The same path as in Mesos. */
-const SANDBOX = '/mnt/mesos/sandbox';
+export const SANDBOX = '/mnt/mesos/sandbox';
 const CPU_PERIOD_US = 100_000;
 
 export interface ResolvedLaunch {
@@ -52,9 +53,14 @@ export function createBody(spec: LaunchSpec, container: ImageSpec, resolved: Res
     Image: container.image,
     ...(spec.argv.length > 0 && { Cmd: spec.argv }),
     ...(entrypoint !== undefined && { Entrypoint: [entrypoint] }),
-    Env: buildEnvironment({ ...parameters.pairs('env'), ...spec.env }, container, resolved),
+    Env: buildEnvironment(
+      { ...spec, env: { ...parameters.pairs('env'), ...spec.env } },
+      container,
+      resolved,
+    ),
     User: parameters.last('user') ?? (user && `${user.uid}:${user.gid}`),
-    WorkingDir: parameters.last('workdir') ?? spec.directory ?? chooseDirectory(container, image),
+    WorkingDir:
+      parameters.last('workdir') ?? spec.directory ?? chooseDirectory(spec, container, image),
     Hostname: parameters.last('hostname') ?? container.hostname,
     Labels: { ...parameters.pairs('label'), ...resolved.labels, 'mesozoo.attempt': spec.sandbox },
     // The agent runs a service's checks. The engine would repeat the image's, even if it is turned off.
@@ -96,13 +102,17 @@ function toContainerUser(account: User, { isRootless, rootUid }: EngineProfile):
   return isRootless && account.uid === rootUid ? { uid: 0, gid: 0, groups: [] } : account;
 }
 
-function chooseDirectory({ startsInSandbox, declared }: ImageSpec, image: Image): string {
-  if (startsInSandbox) return SANDBOX;
+function chooseDirectory(
+  spec: LaunchSpec,
+  { startsInSandbox, declared }: ImageSpec,
+  image: Image,
+): string {
+  if (startsInSandbox || spec.source) return getStartDirectory(spec, SANDBOX);
   return image.Config?.WorkingDir || (declared?.defaultsToRoot ? '/' : SANDBOX);
 }
 
 function buildEnvironment(
-  env: LaunchSpec['env'],
+  spec: LaunchSpec,
   { declared }: ImageSpec,
   { image, account, userMode }: ResolvedLaunch,
 ): string[] {
@@ -110,8 +120,11 @@ function buildEnvironment(
     ...(declared === undefined && { LANG: 'C.UTF-8', TMPDIR: '/tmp' }),
     // The image does not know the account, so it has no home directory for it.
     ...(userMode === 'account' && account.uid !== 0 && { HOME: SANDBOX }),
-    ...parsePairs(image.Config?.Env ?? []),
-    ...env,
+    ...withInstalledPrograms(
+      { ...parsePairs(image.Config?.Env ?? []), ...spec.env },
+      spec,
+      SANDBOX,
+    ),
     MESOZOO_SANDBOX: SANDBOX,
     MESOS_SANDBOX: SANDBOX,
     MESOS_DIRECTORY: SANDBOX,

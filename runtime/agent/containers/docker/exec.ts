@@ -9,6 +9,8 @@ import type { TerminalSize } from '#protocol/agents/attachment.ts';
 import { anyNumber, flag, nullish, record } from '#protocol/core/checks.ts';
 import type { TaskSignal } from '#protocol/tasks/spec/signals.ts';
 import { sendSignal } from '../../linux/signals.ts';
+import { withInstalledPrograms } from '../../sandbox/source-paths.ts';
+import { SANDBOX } from './create-body.ts';
 import { type Engine, objectId } from './engine.ts';
 import { findMemberList } from './members.ts';
 
@@ -99,7 +101,10 @@ export class DockerExec implements ExecProcess {
     if (this.socket !== undefined) void this.sendSize(size);
   }
 
-  private async run({ argv, env, input }: LaunchSpec): Promise<ExecExit> {
+  private async run(spec: LaunchSpec): Promise<ExecExit> {
+    const { argv, input } = spec;
+    // Without a PATH of its own, the command inherits the container's.
+    const env = 'PATH' in spec.env ? withInstalledPrograms(spec.env, spec, SANDBOX) : spec.env;
     if (this.container === undefined) return { failure: 'the task has ended' };
     const Tty = typeof input === 'object';
     const body = {

@@ -27,6 +27,10 @@ export function shareSandbox(spec: LaunchSpec, context: LaunchContext): LaunchCo
   closeDirectory(dirname(work));
   mkdirSync(work, { recursive: true });
   chmodSync(work, 0o1777);
-  const lines = hasFiles ? [`command -p chmod -R a+rX -- ${quoteShellWord(work)} || exit 1`] : [];
+  // The copy of a source is the task's own, which it may change.
+  const access = spec.source === undefined ? 'a+rX' : 'a+rwX';
+  const lines = hasFiles
+    ? [`command -p chmod -R ${access} -- ${quoteShellWord(work)} || exit 1`]
+    : [];
   return { ...context, user: undefined, prelude: [...prelude, ...lines] };
 }

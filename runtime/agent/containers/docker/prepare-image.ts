@@ -121,6 +121,7 @@ export async function prepareContainer(
       devices: undefined,
       limits: undefined,
       directory: undefined,
+      source: undefined,
       argv: [...relay, id, ...rest],
       env: { PATH: '/usr/bin:/bin', IS_OUTPUT_LOG: spec.isOutputLog ? 'yes' : '' },
       runsAsAgent: true,
@@ -136,11 +137,10 @@ function formatInputMode({ input }: LaunchSpec): string {
  * Builds relay.pl's PRELUDE argument. The container's output passes through the prelude, and so
  * reaches the files that it opened.
  */
-function buildPreludeArgs(
-  { directory, umask }: LaunchSpec,
-  { prelude, user }: LaunchContext,
-): readonly string[] {
+function buildPreludeArgs(spec: LaunchSpec, { prelude, user }: LaunchContext): readonly string[] {
   if (prelude.length === 0) return [];
+  // The relay starts in the sandbox.
+  const { umask, directory = spec.source && `./${spec.source.directory}` } = spec;
   const script = [
     ...(umask === undefined ? [] : [`umask ${quoteShellWord(umask)}`]),
     ...(directory === undefined ? [] : [`cd -- ${quoteShellWord(directory)} || exit 1`]),
