@@ -173,19 +173,36 @@ describe('usage', () => {
 });
 
 describe('sandboxes', () => {
-  it('are retained up to a count and an age', () => {
-    const world = AgentWorld.registered({
-      timing: { sandboxesKept: 2, sandboxRetentionMs: 60_000 },
-    });
-    for (const name of ['a.1', 'b.1', 'c.1', 'd.1']) {
-      world.launch(name);
-      if (name !== 'd.1') world.processes.end(name, exited(0));
+  function endThree(timing: object) {
+    const world = AgentWorld.registered({ timing: { sandboxesKept: 2, ...timing } });
+    const names = ['a.1', 'b.1', 'c.1'];
+    for (const name of names) world.launch(name);
+    for (const name of names) {
+      world.processes.end(name, exited(0));
       world.run(10);
     }
-    world.run(2000);
-    expect(world.processes.removed).toEqual(['a.1']);
+    world.run(10_000);
+    world.launch('d.1');
+    world.run(50);
+    return world;
+  }
+
+  it('stay for their time beyond the count, and no task starts until then', () => {
+    const world = endThree({ sandboxRetentionMs: 60_000 });
+    expect(world.processes.removed).toEqual([]);
+    expect(world.updates('d.1')).toMatchObject([
+      { state: 'TASK_LOST', message: expect.stringContaining('--output-days') },
+    ]);
     world.run(130_000);
     expect(world.processes.removed).toEqual(['a.1', 'b.1', 'c.1']);
+    world.launch('e.1');
+    world.run(50);
+    expect(world.states('e.1')).toEqual(['TASK_RUNNING']);
+  });
+
+  it('are removed beyond the count if the operator has set a limit', () => {
+    const world = endThree({ sandboxBytesMax: 2 ** 40 });
+    expect([world.processes.removed, world.states('d.1')]).toEqual([['a.1'], ['TASK_RUNNING']]);
   });
 
   it('are removed for size, oldest first and after a minimum retention; an oversized one is removed alone', () => {

@@ -208,7 +208,15 @@ export class AgentActor implements Actor {
       leave: () => this.leave(),
     });
     const { attempts, registration, log, timing } = this;
-    this.devices = new DeviceAllocator({ ...ports, log, options, timing, attempts, registration });
+    this.devices = new DeviceAllocator({
+      ...ports,
+      log,
+      options,
+      timing,
+      attempts,
+      registration,
+      sandboxes: this.sandboxes,
+    });
     this.lender = new Lender({
       clock,
       lending: processes.lending,

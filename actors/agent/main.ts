@@ -9,6 +9,7 @@
  * its events.
  */
 
+import { totalmem } from 'node:os';
 import { join, resolve } from 'node:path';
 import { toSystemDigest } from '#protocol/auth/keyring.ts';
 import { DAY_MS } from '#protocol/core/units.ts';
@@ -83,6 +84,7 @@ import {
   toAttributes,
 } from './model/capabilities.ts';
 import { requireDeviceNodes, toGpuAttributes, toGpuResources } from './model/gpus.ts';
+import { computeSandboxesKept } from './model/options.ts';
 import type { AgentPorts } from './model/ports.ts';
 
 /** The supervisor kills a cleanup that takes long, and a cleanup needs no GPU. */
@@ -313,6 +315,7 @@ void runProcess({
             warningMsMax: config.warningSecondsMax * 1000,
             starvationMs: config.starvationSeconds * 1000,
             sandboxRetentionMs: outputDays * DAY_MS,
+            sandboxesKept: computeSandboxesKept(totalmem()),
             sandboxBytesMax: (outputMib ?? Number.POSITIVE_INFINITY) * 1024 ** 2,
           },
           version,

@@ -109,10 +109,11 @@ export interface AgentTiming {
   readonly executorRegistrationTimeoutMs: number;
   /** The poll interval for followed output. */
   readonly followIntervalMs: number;
-  /** Sandboxes of ended attempts are removed when they exceed this age, count or total size. */
+  /** Sandboxes of ended attempts are removed when they exceed this age or total size. */
   readonly sandboxRetentionMs: number;
-  readonly sandboxesKept: number;
   readonly sandboxBytesMax: number;
+  /** At this count no task starts. With a limit on their size, the oldest are removed instead. */
+  readonly sandboxesKept: number;
   /** At shutdown: the longest time that a task gets after its warning signal. */
   readonly warningMsMax: number;
   /** At shutdown: how long to wait for the last updates to be acknowledged. */
@@ -120,6 +121,9 @@ export interface AgentTiming {
   /** The journal is compacted when it exceeds this size. */
   readonly journalCompactBytes: number;
 }
+
+/** Has room for the largest array, beside as many other tasks. */
+const SANDBOXES_KEPT_MAX = 2_000_000;
 
 export const defaultAgentTiming: AgentTiming = {
   registrationBackoffMinMs: 100,
@@ -134,9 +138,14 @@ export const defaultAgentTiming: AgentTiming = {
   executorRegistrationTimeoutMs: 60_000,
   followIntervalMs: 100,
   sandboxRetentionMs: 7 * 24 * 3_600_000,
-  sandboxesKept: 100_000,
+  sandboxesKept: SANDBOXES_KEPT_MAX,
   sandboxBytesMax: Number.POSITIVE_INFINITY,
   warningMsMax: 300_000,
   stopAcknowledgeMs: 1_500,
   journalCompactBytes: 4 * 1024 * 1024,
 };
+
+/** A kept sandbox takes about 200 bytes, so all of them get a twentieth of the host's memory. */
+export function computeSandboxesKept(hostMemoryBytes: number): number {
+  return Math.min(SANDBOXES_KEPT_MAX, Math.floor(hostMemoryBytes / 4096));
+}

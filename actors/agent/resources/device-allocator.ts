@@ -25,7 +25,7 @@ import { insufficientResources } from '../model/launch-rejections.ts';
 import type { AgentOptions, AgentTiming } from '../model/options.ts';
 import type { Status } from '../model/status.ts';
 import type { AssignedTask } from '../model/task.ts';
-import { HostMonitor } from './host-monitor.ts';
+import { HostMonitor, type HostMonitorDeps } from './host-monitor.ts';
 
 /** The probe interval while some port is used externally. */
 const PROBE_INTERVAL_MS = 5_000;
@@ -37,6 +37,7 @@ export interface DeviceAllocatorDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly timing: AgentTiming;
   readonly attempts: AttemptManager;
   readonly registration: Registration;
+  readonly sandboxes: HostMonitorDeps['sandboxes'];
 }
 
 export class DeviceAllocator {

@@ -10,12 +10,14 @@ import type { Attempt } from '../model/attempt.ts';
 import type { Gpu } from '../model/gpus.ts';
 import type { AgentOptions } from '../model/options.ts';
 import type { Status } from '../model/status.ts';
+import type { SandboxGarbageCollector } from './sandbox-gc.ts';
 
 const UNREAD = 'its first health check is still running';
 
 export interface HostMonitorDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly hostUsage?: HostUsage | undefined;
   readonly options: Pick<AgentOptions, 'gpus'>;
+  readonly sandboxes: Pick<SandboxGarbageCollector, 'checkCount'>;
   readonly intervalMs: number;
   onReadingBegun(): void;
   onReading(): void;
@@ -93,12 +95,12 @@ export class HostMonitor {
 
   /** Returns whether the result has changed. */
   checkDisk(): boolean {
-    const { clock, hostUsage } = this.deps;
+    const { clock, hostUsage, sandboxes } = this.deps;
     const before = this.diskError ?? this.headroomError;
     if (this.diskError !== undefined)
       this.pastDiskError = { reason: this.diskError, untilMs: clock.monotonicMs() };
     this.diskError = hostUsage?.checkDisk?.();
-    this.headroomError = hostUsage?.checkHeadroom?.();
+    this.headroomError = hostUsage?.checkHeadroom?.() ?? sandboxes.checkCount();
     const hasChanged = (this.diskError ?? this.headroomError) !== before;
     if (hasChanged) this.updateFault();
     return hasChanged;

@@ -1,7 +1,7 @@
 /**
  * Garbage collection of what ended attempts leave behind: sandboxes, which hold the output, and
- * artifacts. They are kept within limits on age, size and count, however full the disk is: each may
- * be the only copy of a result. The oldest go first, and those in use stay. retention.ts supplies
+ * artifacts. They are kept within the operator's limits on age and size, however full the disk is:
+ * each may be the only copy of a result. The oldest go first, and those in use stay. retention.ts supplies
  * what the leader knows.
  */
 import { includesNumber, parseSubmission, type UseReply } from '#protocol/tasks/in-use.ts';
@@ -49,7 +49,6 @@ export class DirectoryCollector {
   protected readonly clock: Clock;
   /** Oldest first. */
   protected readonly ended = new Map<string, Kept>();
-  protected readonly unmeasured = new Set<string>();
   protected bytes = 0;
   private readonly directories: KeptDirectories;
   private readonly trustedClock: TrustedClock;
@@ -88,7 +87,6 @@ export class DirectoryCollector {
     this.forget(name);
     const number = parseSubmission(name)?.number;
     this.ended.set(name, { number, endedAtMs, atMs, bytes: 0, isInUse: number !== undefined });
-    this.unmeasured.add(name);
   }
 
   /** Removes what has ended before `oldestMs` and is unused. Returns whether more is due. */
@@ -111,15 +109,16 @@ export class DirectoryCollector {
     this.directories.remove(name);
   }
 
-  private forget(name: string): void {
+  protected forget(name: string): void {
     this.bytes -= this.ended.get(name)?.bytes ?? 0;
     this.ended.delete(name);
-    this.unmeasured.delete(name);
   }
 }
 
 export interface SandboxLimits {
+  /** Bounds the agent's memory. */
   readonly countMax: number;
+  /** Infinity, unless the operator has set a limit. */
   readonly bytesMax: number;
 }
 
@@ -128,6 +127,8 @@ export class SandboxGarbageCollector extends DirectoryCollector {
   private readonly processes: Processes;
   private readonly limits: SandboxLimits;
   private readonly fillers = new Set<string>();
+  /** Empty without a limit on size. */
+  private readonly unmeasured = new Set<string>();
   private measureAtMs = 0;
 
   constructor(processes: Processes, ports: Clocks, limits: SandboxLimits) {
@@ -139,6 +140,27 @@ export class SandboxGarbageCollector extends DirectoryCollector {
     super(directories, ports);
     this.processes = processes;
     this.limits = limits;
+  }
+
+  private get hasSizeLimit(): boolean {
+    return Number.isFinite(this.limits.bytesMax);
+  }
+
+  override keep(name: string, endedAtMs?: number, atMs?: number): void {
+    super.keep(name, endedAtMs, atMs);
+    if (this.hasSizeLimit) this.unmeasured.add(name);
+  }
+
+  protected override forget(name: string): void {
+    super.forget(name);
+    this.unmeasured.delete(name);
+  }
+
+  /** Returns why no task may start, if the agent cannot keep another sandbox. */
+  checkCount(): string | undefined {
+    const { countMax } = this.limits;
+    if (this.hasSizeLimit || this.ended.size < countMax) return undefined;
+    return `it keeps the output of ${countMax} ended tasks, and has memory for no more: keep less output (the agent's --output-mib and --output-days)`;
   }
 
   /**
@@ -173,10 +195,11 @@ export class SandboxGarbageCollector extends DirectoryCollector {
     this.fillers.add(sandbox);
   }
 
-  /** Called periodically. Applies the limits on size and count. */
+  /** Called periodically. Applies the operator's limit. */
   collect(isDiskLow: boolean): void {
-    if (Number.isFinite(this.limits.bytesMax)) this.measure();
     this.collectFillers(isDiskLow);
+    if (!this.hasSizeLimit) return;
+    this.measure();
     for (const sandbox of this.listSurplus().take(REMOVED_AT_ONCE)) this.remove(sandbox);
   }
 
@@ -212,7 +235,7 @@ export class SandboxGarbageCollector extends DirectoryCollector {
       if (kept === undefined || kept.atMs > sinceMs) continue;
       this.fillers.delete(sandbox);
       if (isDiskLow) this.remove(sandbox);
-      else this.unmeasured.add(sandbox);
+      else if (this.hasSizeLimit) this.unmeasured.add(sandbox);
     }
   }
 
@@ -235,7 +258,7 @@ export class SandboxGarbageCollector extends DirectoryCollector {
         if (isUnused(kept, youngSinceMs)) yield sandbox;
         else deferredBytes += kept.bytes;
       }
-    // The count bounds the agent's memory, and so applies to all.
+    // The operator has chosen to delete output instead of stopping new tasks.
     yield* this.ended.keys().take(Math.max(0, this.ended.size - countMax));
   }
 }

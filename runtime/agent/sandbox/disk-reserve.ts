@@ -30,6 +30,8 @@ const FULL_BELOW_BYTES = MIB;
 /** More than the reserve, so that its release does not end the fault. */
 const LAUNCH_BYTES_MIN = 2 * RESERVE_BYTES;
 const LAUNCH_INODES_MIN = 32;
+/** Small sandboxes use up a disk's inodes before its blocks. */
+const HEADROOM_INODES_MAX = 100_000;
 const RETRY_MS = 1000;
 /** Limits the length of du's command line. */
 const MEASURED_MAX = 1000;
@@ -124,8 +126,10 @@ export function checkDisk(sandboxes: string): string | undefined {
 export function checkHeadroom(sandboxes: string): string | undefined {
   try {
     const { freeBytes, headroomBytes } = measureDiskSpace(sandboxes);
-    if (freeBytes >= headroomBytes) return undefined;
-    return `the disk is nearly full: free some space for ${sandboxes}, or keep less output (the agent's --output-mib and --output-days)`;
+    const { files, ffree } = statfsSync(sandboxes);
+    const hasInodes = ffree >= Math.min(files / 20, HEADROOM_INODES_MAX);
+    if (freeBytes >= headroomBytes && hasInodes) return undefined;
+    return `the disk is nearly full: free some ${hasInodes ? 'space' : 'inodes'} for ${sandboxes}, or keep less output (the agent's --output-mib and --output-days)`;
   } catch {
     // `checkDisk` reports a disk that cannot be read.
     return undefined;
