@@ -125,9 +125,10 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
     retiring: ({ attemptIds }) => deps.onRetiring(attemptIds),
     // The device allocator reads the host if needed, and then calls `AttemptManager.launch`.
     launch: (message) => deps.devices.launch(message),
-    kill: ({ attemptId, graceMs, warningMs, cause }) => {
+    kill: ({ attemptId, graceMs, warningMs, cause, gang }) => {
       const attempt = attempts.get(attemptId);
       if (attempt !== undefined) attempt.killCause = cause;
+      if (attempt !== undefined && gang !== undefined) attempts.runner.setGangState(attempt, gang);
       // With `warningMs`, the task first gets its warning signal, and that much time before the
       // kill.
       if (warningMs && attempts.isLive(attemptId))

@@ -364,6 +364,7 @@ export class Host<P extends HostedPorts> {
       openInput: (sandbox, handlers) => processes.openInput(sandbox, this.wrapPipe(handlers)),
       isPeerOf: (identity, connection) => processes.isPeerOf?.(identity, connection) === true,
       trackStop: (identity) => processes.trackStop?.(identity),
+      endStopTracking: (identity) => processes.endStopTracking?.(identity),
       setCpuWeight: (identity, cpus) => processes.setCpuWeight?.(identity, cpus),
       protectFromOom: (sandbox, mib) => processes.protectFromOom?.(sandbox, mib),
       resize: (identity, size) => processes.resize(identity, size),

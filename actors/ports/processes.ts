@@ -281,6 +281,8 @@ export interface Processes {
   terminate?(identity: ProcessIdentity, signal: TaskSignal | undefined, to?: StopTarget): void;
   /** Call once, before the first signal of a stop. See `isUnaffected`; that also survives a restart. */
   trackStop?(identity: ProcessIdentity): void;
+  /** Later signals from this agent process do not change `isUnaffected`. */
+  endStopTracking?(identity: ProcessIdentity): void;
   /**
    * Atomically replaces each file whose content differs, and then sends the signals of those files
    * to the running command, once each. Returns the reason of a failure.

@@ -215,6 +215,11 @@ const masterMessages = {
     /** The task first gets its warning signal and this time. A later kill without it ends the wait. */
     warningMs: optional(milliseconds),
     cause: optional(oneOf(['requeue', 'preemption'] as const)),
+    /**
+     * Set for a rank, which may then report a result of its own. With `ended`, another rank's end has
+     * decided the gang's result, which no later signal can have affected.
+     */
+    gang: optional(oneOf(['running', 'ended'] as const)),
   },
   /**
    * Replaces the attempt's time limit, and suspends or resumes it. `isSuspended` is absent if it

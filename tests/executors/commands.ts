@@ -105,6 +105,15 @@ export function testCommands(at: ExecutorFixture): void {
     expect(end.kind === 'exited' && end.isUnaffected).toBe(expected);
   });
 
+  it('counts no signal after the tracking of a stop has ended', async () => {
+    const running = await at.start('echo ready; sleep 600');
+    const { executor } = at.agent;
+    executor.trackStop!(running.handle);
+    executor.endStopTracking!(running.handle);
+    executor.terminate!(running.handle, 'SIGTERM');
+    expect(await running.ended).toMatchObject({ isUnaffected: true });
+  });
+
   it('opens no output that the account may not write', async () => {
     const output = { stdout: { path: join(at.rootDirectory, 'out'), append: false } };
     const end = await at.run('echo ran >&2', { user: 'nobody', output });

@@ -390,6 +390,13 @@ export class AttemptRunner implements AttemptControl {
     }
   }
 
+  /** Call before a rank is stopped for the kill message that has this state. */
+  setGangState(attempt: Attempt, state: Attempt['gangState']): void {
+    attempt.gangState = state;
+    if (state === 'ended' && attempt.started !== undefined && isInterrupted(attempt))
+      this.getProcessExecutor(attempt).endStopTracking?.(attempt.started.handle);
+  }
+
   /** Kills the attempt and suppresses its terminal update, overriding any earlier stop cause. */
   abandon(attempt: Attempt): void {
     if (attempt.stopping?.cause === 'abandoned') return;

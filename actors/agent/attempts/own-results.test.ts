@@ -74,10 +74,32 @@ it('a command that has exceeded its time limit has failed', () => {
   expect(end(0, true)).toBe('TASK_FAILED');
 });
 
-it('one of several ranks is interrupted, because a signal may have affected another', () => {
+describe('one of several ranks', () => {
   const variables = [{ name: 'MESOZOO_RANKS', value: '2' }];
-  const { world, end } = start({ command: { value: 'x', environment: { variables } } });
-  world.kill(attemptId, 30_000);
-  world.run(3000);
-  expect(end(0, true)).toBe('TASK_KILLED');
+  const startRank = () => start({ command: { value: 'x', environment: { variables } } });
+  const kill = (world: AgentWorld, gang?: 'running' | 'ended') => {
+    world.sendFromMaster({ type: 'kill', attemptId, graceMs: 30_000, ...(gang && { gang }) });
+    world.run(1000);
+  };
+
+  it.each<[string, (world: AgentWorld) => unknown, string]>([
+    ['a shutdown', (world) => world.stop(), 'TASK_FINISHED'],
+    ['a kill', (world) => kill(world, 'running'), 'TASK_FINISHED'],
+    ['a kill by a master of release 1.5', (world) => kill(world), 'TASK_KILLED'],
+  ])('ends unaffected in %s', (_, interrupt, state) => {
+    const { world, end } = startRank();
+    interrupt(world);
+    world.run(3000);
+    expect(end(0, true)).toBe(state);
+  });
+
+  it('is not affected by the signals that follow the end of its gang', () => {
+    const { world } = startRank();
+    const endStopTracking = vi.fn();
+    Object.assign(world.processes, { endStopTracking });
+    kill(world, 'running');
+    expect(endStopTracking).not.toHaveBeenCalled();
+    kill(world, 'ended');
+    expect(endStopTracking).toHaveBeenCalledOnce();
+  });
 });

@@ -57,8 +57,9 @@ export interface ProcessBackedExecutor<Own extends Handle = Handle> {
   signal(handle: Own, signal: TaskSignal, to?: Recipients): void;
   /** As `Processes.terminate`. */
   terminate?(handle: Own, signal: TaskSignal | undefined, to?: StopTarget): void;
-  /** As `Processes.trackStop`. */
+  /** As in `Processes`. */
   trackStop?(handle: Own): void;
+  endStopTracking?(handle: Own): void;
   /** As `Processes.isPeerOf`. */
   isPeerOf?(handle: Own, connection: TcpEnds): boolean;
   /** Changes `CgroupLimits.cpus` of a running attempt. */

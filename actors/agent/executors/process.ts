@@ -75,6 +75,7 @@ export function processExecutor(
         ? processes.terminate(identity, signal, to)
         : processes.signal(identity, signal ?? 'SIGTERM', to === 'command' ? to : undefined),
     trackStop: (identity) => processes.trackStop?.(identity),
+    endStopTracking: (identity) => processes.endStopTracking?.(identity),
     isPeerOf: (identity, connection) => processes.isPeerOf?.(identity, connection) === true,
     setCpuWeight: (identity, cpus) => processes.setCpuWeight?.(identity, cpus),
     resize: (identity, size) => processes.resize(identity, size),

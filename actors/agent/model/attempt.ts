@@ -67,6 +67,8 @@ export interface Attempt {
   warnedLimitMs?: number | undefined;
   /** Why the master kills the attempt, if not simply on request. Checkpointed with `stopping`. */
   killCause?: MasterMessages['kill']['cause'];
+  /** The state of a rank's gang, as of the last kill message. */
+  gangState?: MasterMessages['kill']['gang'];
   /**
    * `saved` is true once the stop reason is checkpointed, or else noted in the sandbox. `isFirst`
    * is true if it has replaced no earlier reason.
@@ -165,8 +167,12 @@ export function hasOwnResult(attempt: Attempt, end: ProcessEnd): boolean {
   if (end.kind === 'vanished' || !isInterrupted(attempt)) return false;
   // It has had no signal yet, because the reason is still being saved.
   if (attempt.stopping!.isFirst && !attempt.stopping!.saved) return true;
-  // A rank can end because a signal has affected another, of which this agent knows nothing.
-  return end.isUnaffected === true && (getVariable(attempt, 'MESOZOO_RANKS') ?? '1') === '1';
+  // A rank can end because a signal has affected another. The master then takes that rank's result,
+  // but one of release 1.5 does so only for an agent's shutdown, and sends no `gangState`.
+  const isCheckedByMaster =
+    attempt.gangState !== undefined || attempt.stopping!.cause === 'agentShutdown';
+  const isAlone = (getVariable(attempt, 'MESOZOO_RANKS') ?? '1') === '1';
+  return end.isUnaffected === true && (isAlone || isCheckedByMaster);
 }
 
 /** Whether a batch attempt's command has ended by itself, and its results are being stored. */

@@ -182,6 +182,8 @@ export interface LaunchListener {
   awaitsOtherRanks(attemptId: AttemptId): boolean;
   /** Returns all ranks of the gang that has this one; none for another attempt. */
   listRanks(attemptId: AttemptId): readonly AttemptId[];
+  /** Whether the end of one rank has ended its gang. Undefined for another attempt than a rank. */
+  hasGangEnded(attemptId: AttemptId): boolean | undefined;
   /** A gang's placements are in rank order. Those that are not launched now are released. */
   onPlaced(placements: readonly TaskPlacement[]): void;
   /** A revocable launch has become an ordinary one. */

@@ -134,6 +134,10 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
     return this.listener.listRanks(attemptId).flatMap((id) => this.find(id) ?? []);
   }
 
+  hasGangEnded({ attemptId }: Launch): boolean | undefined {
+    return this.listener.hasGangEnded(attemptId);
+  }
+
   listPrerequisites({ attemptId }: Launch): readonly Prerequisite[] {
     return this.listener.listPrerequisites(attemptId);
   }

@@ -142,7 +142,9 @@ export class LaunchDispatcher {
     const { agentId, attemptId } = launch;
     if (!this.canSendTo(agentId) || launch.executor?.type === 'DEFAULT') return;
     launch.dispatchedAtMs = this.deps.clock.monotonicMs();
-    const warningMs = launch.evictionReason && getWarningMs(launch, this.deps.timing.warningMsMax);
+    const hasGangEnded = launch.framework.launchOwner.hasGangEnded?.(launch);
+    const mayStillSave = launch.evictionReason !== undefined && !hasGangEnded;
+    const warningMs = mayStillSave && getWarningMs(launch, this.deps.timing.warningMsMax);
     const isPreempted = launch.evictionReason === 'REASON_CONTAINER_PREEMPTED';
     this.deps.messenger.send(agentId, {
       type: 'kill',
@@ -151,6 +153,7 @@ export class LaunchDispatcher {
       ...(warningMs && { warningMs }),
       ...(isPreempted && { cause: 'preemption' }),
       ...(launch.isRequeued && { cause: 'requeue' }),
+      ...(hasGangEnded !== undefined && { gang: hasGangEnded ? 'ended' : 'running' }),
     });
   }
 

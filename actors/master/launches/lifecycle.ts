@@ -169,7 +169,9 @@ export class LaunchLifecycle {
     // framework's kill ends that wait, even if its grace period is not shorter.
     const isWarned = launch.evictionReason !== undefined && getWarningMs(launch, Infinity) > 0;
     // The framework's own kill takes precedence over a drain or preemption as the reported reason.
-    launch.evictionReason = undefined;
+    // That of a gang's last ranks does not, because the eviction may have caused the gang's end.
+    const hasGangEnded = launch.framework.launchOwner.hasGangEnded?.(launch);
+    if (!hasGangEnded) launch.evictionReason = undefined;
     launch.isRequeued = isRequeued;
     if (!launch.chart.context.killRequested) {
       if (graceMs !== undefined) launch.killGraceMs = graceMs;
@@ -178,6 +180,7 @@ export class LaunchLifecycle {
     } else if (isWarned) this.shortenKill(launch, graceMs ?? getKillGraceMs(launch));
     else if (graceMs !== undefined && graceMs < getKillGraceMs(launch))
       this.shortenKill(launch, graceMs);
+    else if (hasGangEnded) this.deps.dispatcher.kill(launch);
   }
 
   /**

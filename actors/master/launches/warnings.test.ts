@@ -1,5 +1,6 @@
 /** Preemptions and drains leave a task the time of its warning signal. */
 import { afterEach, expect, test } from 'vitest';
+import type { AttemptId } from '#protocol/core/ids.ts';
 import type { FakeAgent } from '../testing/fake-agent.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
@@ -75,6 +76,37 @@ test('a drain warns all ranks ahead of its deadline, and the exit of one does no
     state: 'TASK_QUEUED',
     message: expect.stringContaining('a1 is drained'),
   });
+});
+
+const FINISHED = ['TASK_FINISHED', { exitCode: 0 }] as const;
+const FAILED = ['TASK_FAILED', { reason: 'REASON_COMMAND_EXITED', exitCode: 3 }] as const;
+const INTERRUPTED = ['TASK_KILLED', { reason: 'REASON_TASK_KILLED', exitCode: 0 }] as const;
+
+test.each([
+  ['all ranks finish', false, FINISHED, FINISHED, 'running', 'TASK_FINISHED'],
+  ['one finishes, and one is interrupted', false, FINISHED, INTERRUPTED, 'running', 'TASK_QUEUED'],
+  ['one fails, and one is interrupted', false, FAILED, INTERRUPTED, 'running', 'TASK_QUEUED'],
+  ['both fail', false, FAILED, FAILED, 'running', 'TASK_FAILED'],
+  ['its script finishes first', true, FINISHED, FAILED, 'ended', 'TASK_FINISHED'],
+  ['its script fails first', true, FAILED, FAILED, 'ended', 'TASK_FAILED'],
+  ['its script goes on without a step', true, FINISHED, INTERRUPTED, 'ended', 'TASK_QUEUED'],
+] as const)('a gang is drained, and %s', (_, endsWithFirst, first, second, gangState, state) => {
+  const { agents, run } = start(2);
+  const taskId = run(30, { gang: { ranks: 2, endsWithFirst } });
+  cluster.ask('cluster.drain', { agentId: 'a1', withinSeconds: 0 });
+  cluster.run(100);
+  const ranks = cluster.get(taskId).attempt!.ranks!;
+  const end = (rank: number, ...[state, details]: typeof first | typeof second) => {
+    agents[rank]!.status(ranks[rank]!.attemptId as AttemptId, state, details);
+    cluster.run(100);
+  };
+  end(0, ...first);
+  expect([agents[1]!.gangStates.at(-1), agents[1]!.warningsMs.at(-1)]).toEqual([
+    gangState,
+    gangState === 'ended' ? 0 : 30_000,
+  ]);
+  end(1, ...second);
+  expect(cluster.get(taskId).state).toBe(state);
 });
 
 test('a drain leaves a task alone whose limit ends before the deadline', () => {

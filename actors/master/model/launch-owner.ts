@@ -16,6 +16,8 @@ export interface LaunchOwner {
   awaitsOtherRanks?(launch: Launch): boolean;
   /** Returns the active launches of the launch's gang. */
   listRanks?(launch: Launch): readonly Launch[];
+  /** Whether the end of one rank has ended the launch's gang. Undefined without a gang. */
+  hasGangEnded?(launch: Launch): boolean | undefined;
   /**
    * Takes over the allocations of one pass of the allocator. Returns true if another pass could
    * place more.

@@ -84,6 +84,7 @@ export class FakeAgent {
   readonly graces: number[] = [];
   readonly warningsMs: number[] = [];
   readonly killCauses: MasterMessages['kill']['cause'][] = [];
+  readonly gangStates: MasterMessages['kill']['gang'][] = [];
   /** If set, killed attempts keep running. */
   slowToKill = false;
   /** If set, abandoned attempts keep running. */
@@ -221,6 +222,7 @@ export class FakeAgent {
       case 'kill':
         this.warningsMs.push(message.warningMs ?? 0);
         this.killCauses.push(message.cause);
+        this.gangStates.push(message.gang);
         this.kill(message.attemptId, message.graceMs);
         return;
       case 'amend':

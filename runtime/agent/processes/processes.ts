@@ -158,6 +158,10 @@ export class LinuxProcesses implements Processes {
     this.findStopEffect(identity)?.begin();
   }
 
+  endStopTracking(identity: ProcessIdentity): void {
+    this.findStopEffect(identity)?.end();
+  }
+
   /** Returns undefined once the command's exit has been reported. */
   protected findStopEffect(identity: ProcessIdentity): StopEffect | undefined {
     return this.tracker.findTree(identity)?.stopEffect;

@@ -14,6 +14,7 @@ export class StopEffect {
   private readonly isRunning: () => boolean;
   /** A read-only disk keeps the record. */
   private isAffected = false;
+  private hasEnded = false;
 
   /** `isRunning` is about the main process, after whose exit no signal changes the result. */
   constructor(run: string, isRunning: () => boolean) {
@@ -29,9 +30,13 @@ export class StopEffect {
     succeeds(() => symlinkSync('yes', this.path));
   }
 
+  end(): void {
+    this.hasEnded = true;
+  }
+
   /** Call before the signal is sent. Without `recipients`, they are unknown. */
   noteSignal(signal: TaskSignal, recipients?: readonly { readonly pid: number }[]): void {
-    if (!this.isUnaffected || !this.isRunning()) return;
+    if (this.hasEnded || !this.isUnaffected || !this.isRunning()) return;
     if (recipients?.every(({ pid }) => !isAffectedBy(pid, signal))) return;
     this.isAffected = true;
     succeeds(() => rmSync(this.path));

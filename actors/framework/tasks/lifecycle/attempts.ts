@@ -37,7 +37,7 @@ import type { Attempt, Gang, Rank, Task, TransitionDetails } from '../model/task
 import type { TaskStore } from '../store/task-store.ts';
 import { findSuspectsConstraint } from './avoided-hosts.ts';
 import type { FailedAttempts } from './failed-attempts.ts';
-import { GangController, sumUsage } from './gangs.ts';
+import { GangController, hasEnded, sumUsage } from './gangs.ts';
 import {
   findLateSuccess,
   recordLateUpdate,
@@ -142,6 +142,11 @@ export class AttemptController implements LaunchListener {
 
   listRanks(attemptId: AttemptId): readonly AttemptId[] {
     return this.findTask(attemptId)?.attempt?.ranks?.map((rank) => rank.attemptId) ?? [];
+  }
+
+  hasGangEnded(attemptId: AttemptId): boolean | undefined {
+    const task = this.findTask(attemptId);
+    return task?.attempt?.ranks && hasEnded(task, task.attempt as Gang);
   }
 
   listPrerequisites(attemptId: AttemptId): readonly Prerequisite[] {

@@ -9,7 +9,7 @@ import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { TaskStatus } from '#protocol/frameworks/framework-events.ts';
 import type { Used } from '#protocol/tasks/task-views.ts';
 import type { TaskEventType } from '../model/chart.ts';
-import type { Gang, Rank, Task } from '../model/task.ts';
+import type { FirstFailure, Gang, Rank, Task } from '../model/task.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import type { FailedAttempts } from './failed-attempts.ts';
 import { killLaunches } from './launches.ts';
@@ -42,13 +42,13 @@ export class GangController {
   }
 
   applyStatus(task: Task, gang: Gang, rank: Rank, status: TaskStatus): void {
+    const isDuringStop = gang.ranks.some(({ state }) => state === 'TASK_KILLING');
     this.recordStatus(gang, rank, status);
-    const isMain =
-      (task.request.gang?.endsWithFirst || task.request.gang?.mpi) && rank === gang.ranks[0];
+    const isMain = endsWithFirst(task) && rank === gang.ranks[0];
     const endsAll = rank.state !== 'TASK_FINISHED' || isMain;
     const isCause = gang.firstFailure === undefined || explainsFailure(gang, status);
     if (!isLive(rank) && endsAll) {
-      if (isCause) this.recordFirstFailure(task, gang, rank, status);
+      if (isCause) this.recordFirstFailure(task, gang, rank, status, isDuringStop);
       else if (status.failed_with_host) this.recordHostFault(gang, rank, status);
       // A rank that is being evicted has got its warning signal, and is saving its work. Our kill
       // would end that time, so we spare it, unless the end of rank 0 ends the whole gang.
@@ -73,7 +73,13 @@ export class GangController {
     gang.endedAtMs = atMs;
   }
 
-  private recordFirstFailure(task: Task, gang: Gang, rank: Rank, status: TaskStatus): void {
+  private recordFirstFailure(
+    task: Task,
+    gang: Gang,
+    rank: Rank,
+    status: TaskStatus,
+    isDuringStop: boolean,
+  ): void {
     const details = toDetails(status);
     const { state, message } = status;
     const cause = message ?? state;
@@ -82,6 +88,7 @@ export class GangController {
       event: toTaskEvent(task, status),
       details: state === 'TASK_FINISHED' ? details : { ...details, message: description },
       origin: toOrigin(rank, status),
+      ...(isDuringStop && { isDuringStop }),
     };
     gang.exitCode = rank.exitCode;
     gang.signal = rank.signal;
@@ -93,11 +100,16 @@ export class GangController {
    * avoids that host.
    */
   private recordHostFault(gang: Gang, rank: Rank, status: TaskStatus): void {
-    const { event, details } = gang.firstFailure!;
+    const first = gang.firstFailure!;
+    const { event, details } = first;
     if (!event.startsWith('ATTEMPT_FAILED') || !details.reason?.startsWith('REASON_COMMAND_'))
       return;
     const message = `rank ${gang.ranks.indexOf(rank)} on ${rank.hostname}: ${status.message}`;
-    gang.firstFailure = { event, details: { ...details, message }, origin: toOrigin(rank, status) };
+    gang.firstFailure = {
+      ...first,
+      details: { ...details, message },
+      origin: toOrigin(rank, status),
+    };
   }
 
   /** Derives the task's state from the states of its ranks. */
@@ -149,18 +161,32 @@ export class GangController {
   }
 }
 
+function endsWithFirst({ request }: Task): boolean {
+  return Boolean(request.gang?.endsWithFirst || request.gang?.mpi);
+}
+
+/** Whether a rank's own end has ended the gang, so that the others have nothing left to save. */
+export function hasEnded(task: Task, { firstFailure, ranks }: Gang): boolean {
+  if (firstFailure === undefined || !isExit(firstFailure)) return false;
+  return !firstFailure.isDuringStop || (endsWithFirst(task) && !isLive(ranks[0]!));
+}
+
 /**
- * Whether a rank that its host has interrupted replaces the end of another, which may be reported
- * long before it. That rank may have failed without its peer, waited for it until the time limit,
- * or run the rest of a script without its step.
+ * Whether a rank that its host or a stop has interrupted replaces the end of another, which may be
+ * reported long before it. That rank may have failed without its peer, waited for it until the time
+ * limit, or run the rest of a script without its step. A rank that no signal had affected when the
+ * gang ended reports a result of its own (docs/design/tasks.md#time-to-save).
  */
 function explainsFailure({ firstFailure }: Gang, status: TaskStatus): boolean {
-  const { event, details } = firstFailure!;
+  const first = firstFailure!;
+  if (isExit(first) && first.isDuringStop && status.state === 'TASK_KILLED') return true;
   const mayBeConsequence =
-    event === 'ATTEMPT_FINISHED' ||
-    details.reason === 'REASON_MAX_COMPLETION_TIME_REACHED' ||
-    details.reason?.startsWith('REASON_COMMAND_') === true;
+    isExit(first) || first.details.reason === 'REASON_MAX_COMPLETION_TIME_REACHED';
   return mayBeConsequence && (isLostWithAgent(status) || isKilledForHostMemory(status));
+}
+
+function isExit({ event, details }: FirstFailure): boolean {
+  return event === 'ATTEMPT_FINISHED' || details.reason?.startsWith('REASON_COMMAND_') === true;
 }
 
 /** Sums the ranks' usage. Memory is an upper bound, because their peaks need not coincide. */

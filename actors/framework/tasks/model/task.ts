@@ -257,6 +257,8 @@ export interface FirstFailure {
   readonly details: TransitionDetails;
   /** Release 1.3 has not stored it. */
   readonly origin?: FailureOrigin;
+  /** The gang was being killed or evicted, so a signal for another rank may have caused this end. */
+  readonly isDuringStop?: true;
 }
 
 /** Where an attempt has ended, and what the agent knows about the cause. */
