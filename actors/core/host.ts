@@ -361,6 +361,7 @@ export class Host<P extends HostedPorts> {
       usage: (identity) => processes.usage(identity),
       readOutput: (sandbox, stream, offset, length) =>
         processes.readOutput(sandbox, stream, offset, length),
+      mayLackOutput: (sandbox) => processes.mayLackOutput?.(sandbox) === true,
       openInput: (sandbox, handlers) => processes.openInput(sandbox, this.wrapPipe(handlers)),
       isPeerOf: (identity, connection) => processes.isPeerOf?.(identity, connection) === true,
       trackStop: (identity) => processes.trackStop?.(identity),

@@ -95,8 +95,8 @@ export interface LaunchSpec extends ProcessSettings {
    */
   readonly syncAfterMs?: number | undefined;
   /**
-   * The command begins with a prelude that hands its output files over on descriptor 3. Not with a
-   * terminal or an image.
+   * The command begins with a prelude that opens files for its output. Without an image, it hands
+   * them over on descriptor 3.
    */
   readonly redirectsOutput?: boolean | undefined;
   /** Output that cannot be written is dropped. By default, it fails the command. */
@@ -302,6 +302,8 @@ export interface Processes {
     offset: number,
     length: number,
   ): { readonly bytes: Uint8Array; readonly size: number; readonly from?: number } | undefined;
+  /** Whether a container's engine may have discarded a part of its stdout or stderr. */
+  mayLackOutput?(sandbox: string): boolean;
   /**
    * Opens the command's stdin. A stream can be opened once per agent process, a terminal at any time.
    * Undefined if the command has no input, or if it is unknown how much of it was written.

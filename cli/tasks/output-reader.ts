@@ -33,6 +33,7 @@ interface Progress {
   readonly offsets: Record<Stream, number>;
   readonly delivered: Set<Stream>;
   agentOutput?: AgentOutput;
+  hasReportedGap?: boolean;
 }
 
 function createProgress(attemptId?: string): Progress {
@@ -174,7 +175,7 @@ export class OutputReader {
     stream: Stream,
     offset: number,
     length?: number,
-  ): Promise<OutputRange & { access?: FileAccess }> {
+  ): Promise<OutputRange & { access?: FileAccess; mayHaveGap?: true }> {
     const { attempt = this.attemptNumber } = this.options;
     const request = {
       taskId: this.taskId,
@@ -202,7 +203,7 @@ export class OutputReader {
       try {
         if (this.skipped.has(stream)) await this.skipToTail(stream);
         const from = this.offsets[stream];
-        const { data, offset, size, access } = await this.read(stream, from);
+        const { data, offset, size, access, mayHaveGap } = await this.read(stream, from);
         if (size < (end === Number.POSITIVE_INFINITY ? from : end))
           throw new MesozooError(
             'NO_OUTPUT',
@@ -220,6 +221,7 @@ export class OutputReader {
         if (size > end) this.poller.skipNextSleep();
         if (access !== undefined) await this.readInTurn(stream, end, access);
         this.unavailableSinceMs = undefined;
+        if (mayHaveGap && isExpected) this.reportGap();
         if (data.length === 0) return;
       } catch (error) {
         if (!hasNoOutput(error)) throw error;
@@ -235,6 +237,13 @@ export class OutputReader {
         return;
       }
     }
+  }
+
+  private reportGap(): void {
+    if (this.current.hasReportedGap) return;
+    this.current.hasReportedGap = true;
+    const message = 'a part may be missing, because the Docker engine was restarted while it ran';
+    this.handlers.missed?.(new MesozooError('NO_OUTPUT', message));
   }
 
   private async readInTurn(stream: Stream, to: number, access: FileAccess): Promise<void> {

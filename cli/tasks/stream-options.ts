@@ -27,7 +27,7 @@ export interface TaskStreamHandlers {
   waitForReader?(): Promise<void> | undefined;
   /** Called for a gap: the agent has already discarded this many bytes. */
   dropped?(stream: Stream, bytes: number): void;
-  /** Called if the task has run but its output could not be read on the last try. */
+  /** Called if the task has run but its output could not be read on the last try, or has a gap. */
   missed?(error: MesozooError): void;
 }
 

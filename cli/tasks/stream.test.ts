@@ -13,12 +13,12 @@ function createOutput(beforeRead: (offset: number, grant: unknown) => void = () 
   const task = new FakeTask(cluster, taskView({ taskId: 't1', state: 'TASK_RUNNING' }));
   task.step('TASK_FINISHED');
   task.view = { ...task.view, attempt: { ...task.view.attempt!, startedAtMs: 1 } };
-  const stored = { bytes: Buffer.from(TEXT), keptFrom: 0, grants: 0 };
+  const stored = { bytes: Buffer.from(TEXT), keptFrom: 0, grants: 0, mayHaveGap: false };
   cluster.replies['task.output'] = (range) => {
     const offset = Math.max(Number(range.offset), stored.keptFrom);
     const access = { agentId: 'a1', hostname: 'vm', grant: ++stored.grants };
     const data = stored.bytes.subarray(offset, offset + MASTER_BYTES);
-    return { data, offset, size: stored.bytes.length, access };
+    return { data, offset, size: stored.bytes.length, access, mayHaveGap: stored.mayHaveGap };
   };
   cluster.replies['task.at.files-a1'] = (range) => {
     const offset = Number(range.offset);
@@ -34,6 +34,14 @@ test('the master is asked once', async () => {
   const { stored, logs } = createOutput();
   const { exitCode, stdout } = await logs();
   expect([exitCode, stdout === TEXT, stored.grants]).toEqual([0, true, 1]);
+});
+
+test('output that may have a gap is printed, and the reader fails', async () => {
+  const { stored, logs } = createOutput();
+  stored.mayHaveGap = true;
+  const { exitCode, stdout, stderr } = await logs();
+  expect([exitCode, stdout === TEXT]).toEqual([1, true]);
+  expect(stderr).toContain('a part may be missing');
 });
 
 test('a grant that has expired is replaced', async () => {

@@ -260,7 +260,14 @@ const agentMessages = {
   presence: { state: text(32), available: resources },
   /** With `restarts` the agent's attempts keep running, and the master should expect it back. */
   leaving: { epoch, restarts: optional(flag) },
-  outputRead: { requestId, found: flag, data: bytes, offset: integer(), size: integer() },
+  outputRead: {
+    requestId,
+    found: flag,
+    data: bytes,
+    offset: integer(),
+    size: integer(),
+    mayHaveGap: optional(flag),
+  },
   following: { requestId, found: flag, stdoutOffset: integer(), stderrOffset: integer() },
   /**
    * `found`: the attempt is running. `token` identifies the subject on which the agent listens to

@@ -424,13 +424,15 @@ export const taskEndpoints = {
     }),
     /**
      * `size` is the total length. `offset` exceeds the requested one if the bytes in between were
-     * dropped. If much remains, `access` lets the caller read it from the agent.
+     * dropped. If much remains, `access` lets the caller read it from the agent. `mayHaveGap` says that
+     * a restart of the container's engine may have discarded a part, which `size` does not count.
      */
     reply: replyType<{
       data?: string | Uint8Array;
       dataBase64?: string;
       offset: number;
       size: number;
+      mayHaveGap?: true;
       access?: FileAccess;
     }>(),
     permission: 'object',

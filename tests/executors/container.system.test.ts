@@ -236,6 +236,9 @@ describe('the container executor', () => {
       await engine.start({ 'live-restore': true });
       const start = (code: number) => at.start(`${WAIT}; echo later; exit ${code}`);
       const [early, late] = await Promise.all([start(5), start(6)]);
+      const toFile = await at.start(WAIT, {
+        output: { stderr: { path: '/dev/null', append: true } },
+      });
       await engine.stop('SIGKILL');
       at.release(early);
       await eventually(() => findTaskProcesses(early)).toEqual([]);
@@ -247,6 +250,11 @@ describe('the container executor', () => {
         { exitCode: 6 },
       ]);
       expect(at.agent.output(late.task)).toBe('ready\nlater\n');
+      for (const { task } of [early, late])
+        expect(at.agent.processes.mayLackOutput(task.attemptId)).toBe(true);
+      at.release(toFile);
+      const limitation = { message: expect.stringContaining('Its output may be incomplete') };
+      expect(await toFile.ended).toMatchObject({ exitCode: 1, limitation });
     });
   });
 });

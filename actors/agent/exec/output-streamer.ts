@@ -60,7 +60,7 @@ export class OutputStreamer {
     stream: OutputName,
     offset: number,
     length: number,
-  ): { found: boolean; data: Uint8Array; offset: number; size: number } {
+  ): { found: boolean; data: Uint8Array; offset: number; size: number; mayHaveGap?: true } {
     const attemptId = this.options.find(requested);
     const bounded = Math.min(length, limits.outputChunkBytes);
     const piece = this.options.processes.readOutput(attemptId, stream, offset, bounded);
@@ -68,11 +68,14 @@ export class OutputStreamer {
     // its sandbox was removed. `from` is set if rotation has dropped the bytes at `offset`.
     const from = piece?.from ?? offset;
     this.options.onRead(attemptId);
+    const mayHaveGap =
+      piece && stream !== 'report' && this.options.processes.mayLackOutput?.(attemptId);
     return {
       found: piece !== undefined || this.options.knows(attemptId),
       data: piece === undefined ? new Uint8Array(0) : textPiece(piece, from),
       offset: from,
       size: piece?.size ?? 0,
+      ...(mayHaveGap && { mayHaveGap }),
     };
   }
 

@@ -18,6 +18,8 @@ import {
   buildInputLines,
   buildRedirectionLines,
   buildVolumeLinkLines,
+  type OutputWriter,
+  USE_TERMINAL,
   withPrelude,
 } from '../launch/prelude.ts';
 import { getInstance, isBatch } from '../model/attempt.ts';
@@ -39,16 +41,14 @@ export function processExecutor(
       const { output = {}, user = ownAccount } = task.info.command!;
       const own = addVariables(buildInterpolatedSpec(task, host, seal).spec, task.attemptId);
       const spec = withAgentMounts(own, inputs, task.volumes);
-      // In a terminal the task has no pipes, and in an image it has the engine's.
-      const redirectsOutput =
-        (output.stdout ?? output.stderr) !== undefined &&
-        typeof spec.input !== 'object' &&
-        spec.container?.kind !== 'image';
-      const lines = buildRedirectionLines(output, user, redirectsOutput);
+      const redirectsOutput = (output.stdout ?? output.stderr) !== undefined;
+      const writer = redirectsOutput ? chooseOutputWriter(spec) : 'prelude';
+      const lines = buildRedirectionLines(output, user, writer);
       if (task.volumes !== undefined && spec.container === undefined)
         lines.unshift(...buildVolumeLinkLines(task.volumes));
       if (task.program !== undefined) lines.push('export MESOS_DIRECTORY="$MESOS_SANDBOX"');
       if (inputs !== undefined) lines.unshift(...buildInputLines(inputs, spec));
+      if (writer === 'copierBesideTerminal') lines.unshift(USE_TERMINAL);
       const { prerequisites } = task;
       const syncAfterMs = isBatch({ task }) ? SYNC_AFTER_MS : undefined;
       const isOutputLog = getInstance({ task }) !== undefined;
@@ -105,4 +105,10 @@ function withCause(processes: Processes, sandbox: string, end: ProcessEnd): Proc
   if (end.kind !== 'exited' || (end.exitCode !== 126 && end.exitCode !== 127)) return end;
   const prefix = processes.readOutput(sandbox, 'stderr', 0, NOT_EXECUTED.length)?.bytes;
   return new TextDecoder().decode(prefix) === NOT_EXECUTED ? { ...end, notExecuted: true } : end;
+}
+
+/** The engine's pipes or terminal stand between a container and the files already. */
+function chooseOutputWriter({ container, input }: LaunchSpec): OutputWriter {
+  if (container?.kind === 'image') return 'prelude';
+  return typeof input === 'object' ? 'copierBesideTerminal' : 'copier';
 }

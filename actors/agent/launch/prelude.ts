@@ -48,14 +48,19 @@ function buildRestoreLines(carriers: readonly string[]): string[] {
 }
 
 /**
- * If a file cannot be opened, the task exits with 1 and the sandbox's stderr says why. With
- * `isCopied`, the task keeps its pipes, and the wrapper's copier gets the files
- * (runtime/agent/wrapper/output.pl).
+ * Who writes the files: the prelude's own process, or the wrapper's copier
+ * (runtime/agent/wrapper/output.pl), whose pipes a task in a terminal has as descriptors 5 and 6.
  */
+export type OutputWriter = 'prelude' | 'copier' | 'copierBesideTerminal';
+
+/** Must come first for `copierBesideTerminal`: the wrapper has left the terminal only on stdin. */
+export const USE_TERMINAL = 'exec 5>&1 6>&2 1>&0 2>&0';
+
+/** If a file cannot be opened, the task exits with 1 and the sandbox's stderr says why. */
 export function buildRedirectionLines(
   { stdout, stderr }: OutputFiles,
   account: string,
-  isCopied = false,
+  writer: OutputWriter,
 ): string[] {
   // Always O_APPEND: both streams, and other tasks, may write to the same file.
   const lines = [stdout, stderr].flatMap((file, at) => {
@@ -69,7 +74,9 @@ export function buildRedirectionLines(
     const steps = [
       `{ [ -d ${directory} ] || command -p mkdir -p -- ${directory}; }`,
       ...(file.append ? [] : [`{ [ ! -f ${name} ] || true >${name}; }`]),
-      isCopied ? buildHandOver(at + 1, name) : `command exec ${at + 1}>>${name}`,
+      writer === 'prelude'
+        ? `command exec ${at + 1}>>${name}`
+        : buildHandOver(at + 1, name, writer),
     ];
     const line = `${steps.join(' && ')} || { printf '%s\\n' ${quoteShellWord(advice)} >&2; exit 1; }`;
     if (at === 0 || stdout === undefined) return [line];
@@ -77,12 +84,13 @@ export function buildRedirectionLines(
     const first = quoteShellWord(finishPattern(stdout.path, account));
     return [`if [ ${name} -ef ${first} ]; then exec 2>&1; else ${line}; fi`];
   });
-  return isCopied ? [...lines, 'exec 3>&- 4>&-'] : lines;
+  return writer === 'prelude' ? lines : [...lines, 'exec 3>&- 4>&- 5>&- 6>&-'];
 }
 
 /** Only a regular file can be truncated, so the task writes to any other directly. */
-function buildHandOver(descriptor: number, name: string): string {
-  const handOver = `echo ${descriptor} $$ >&3 && read -r MESOZOO_REPLY <&3`;
+function buildHandOver(descriptor: number, name: string, writer: OutputWriter): string {
+  const usePipe = writer === 'copier' ? '' : ` && exec ${descriptor}>&${descriptor + 4}`;
+  const handOver = `echo ${descriptor} $$ >&3 && read -r MESOZOO_REPLY <&3${usePipe}`;
   return `command exec 4>>${name} && if [ -f /proc/self/fd/4 ]; then ${handOver}; else exec ${descriptor}>&4; fi`;
 }
 

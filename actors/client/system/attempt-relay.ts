@@ -24,7 +24,7 @@ export interface AttemptRelay {
   /** Fails with NO_OUTPUT. */
   readonly readOutput: Relayed<
     { stream: OutputName; offset: number; length: number },
-    { data: Uint8Array; offset: number; size: number }
+    { data: Uint8Array; offset: number; size: number; mayHaveGap?: true }
   >;
   /** Starts or renews a lease on live output for the users in `listeners`. Fails with NO_OUTPUT. */
   readonly follow: Relayed<

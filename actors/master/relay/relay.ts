@@ -71,7 +71,13 @@ export class AgentRelay implements AttemptRelay {
         this.deps.messenger.send(agentId, { type: 'readOutput', ...ids, stream, offset, length }),
       onReply: (message) => {
         if (message.type !== 'outputRead' || !message.found) refuse(describeNoOutput(target));
-        else respond({ data: message.data, offset: message.offset, size: message.size });
+        else
+          respond({
+            data: message.data,
+            offset: message.offset,
+            size: message.size,
+            ...(message.mayHaveGap && { mayHaveGap: true }),
+          });
       },
       refuse,
     });

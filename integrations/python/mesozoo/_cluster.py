@@ -276,6 +276,10 @@ class Cluster(Requester):
                 part = f"{count} bytes of the {request['stream']} of task {request['taskId']}"
                 message = f"{part} were dropped; follow() yields the rest"
                 gaps.append(MesozooError("NO_OUTPUT", message))
+            if chunk.get("mayHaveGap") and not gaps:
+                part = f"a part of the {request['stream']} of task {request['taskId']}"
+                message = f"{part} may be missing: the Docker engine was restarted while it ran"
+                gaps.append(MesozooError("NO_OUTPUT", message))
             request["offset"] = chunk["offset"] + len(data)
             yield data
             if not data:

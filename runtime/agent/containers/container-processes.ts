@@ -297,6 +297,12 @@ export class ContainerProcesses extends LinuxProcesses {
     else this.signal(identity, signal, 'command');
   }
 
+  /** See `Processes.mayLackOutput`. Nobody takes the output of a lost attempt for whole. */
+  mayLackOutput(sandbox: string): boolean {
+    const checkpoint = this.getCheckpoint(sandbox);
+    return checkpoint.has('gap') && checkpoint.read('end')?.kind !== 'vanished';
+  }
+
   override usage(identity: ProcessIdentity): ProcessUsage | undefined {
     return identity.container?.kind === 'image'
       ? this.findContainer(identity)?.usage()

@@ -36,7 +36,7 @@ export function parseLimitation(record: string): Limitation | undefined {
 }
 
 export function describeLostOutput(errno: number): Limitation {
-  const { ENOSPC, EDQUOT, EFBIG } = constants.errno;
+  const { ENOSPC, EDQUOT, EFBIG, ECONNRESET } = constants.errno;
   const explain = (cause: string) => `Its output is incomplete: ${cause}`;
   const reason = 'REASON_CONTAINER_LIMITATION_DISK';
   if (errno === ENOSPC || errno === EDQUOT)
@@ -50,6 +50,12 @@ export function describeLostOutput(errno: number): Limitation {
     return {
       reason,
       message: explain('the file reached its size limit. Raise limits.fileSizeMiB'),
+    };
+  if (errno === ECONNRESET)
+    return {
+      reason: 'REASON_RESULTS_MISSING',
+      message:
+        'Its output may be incomplete: the Docker engine was restarted while it ran. Check its files, or run the task again',
     };
   return {
     reason: 'REASON_RESULTS_MISSING',

@@ -74,7 +74,12 @@ describe.each([
   });
 
   it('includes what was still in the pipe when the command was killed', async () => {
-    const identity = await start(`${AWAIT_GO}; seq 1000; touch printed; sleep 600`, more);
+    const identity = await start(
+      `touch begun; ${AWAIT_GO}; seq 1000; touch printed; sleep 600`,
+      more,
+    );
+    // The prelude needs the copier.
+    await vi.waitFor(() => readFile('begun'), { timeout: 20_000 });
     const { copier } = await awaitCopier(identity);
     process.kill(copier, 'SIGSTOP');
     go();
@@ -133,6 +138,25 @@ it.each(['log', 'link'])(
     expect(readFile('log')).toBe(count(200));
   },
 );
+
+describe('in a terminal', () => {
+  const terminal = { rows: 24, columns: 80 };
+
+  it('named files are kept if the command opens them again', async () => {
+    const output = { stdout: toFile('out'), stderr: toFile('err') };
+    const command = `echo 1; echo a >&2; echo 2 >/dev/stdout; echo b >/dev/stderr
+      [ -t 0 ] && echo shown >/dev/tty; ls /proc/self/fd`;
+    expect(await run(command, { terminal, output })).toMatchObject({ exitCode: 0 });
+    const printed = [readFile('out'), readFile('err'), read()];
+    expect(printed).toEqual(['1\n2\n0\n1\n2\n3\n', 'a\nb\n', 'shown\r\n']);
+  });
+
+  it('a stream without a file stays on the terminal', async () => {
+    const output = { stderr: toFile('err') };
+    await run('[ -t 1 ] && echo shown; echo a >&2; echo b >/dev/stderr', { terminal, output });
+    expect([readFile('err'), read()]).toEqual(['a\nb\n', 'shown\r\n']);
+  });
+});
 
 it('a named file is appended to, and may be a device', async () => {
   writeFileSync(join(root, 'log'), 'old\n');

@@ -34,8 +34,8 @@ sub open_outputs {
   if (my @owner = split ' ', $request->{owner}) {
     chown(@owner[0, 1], @files, $work) == 3 or die "$work could not be given to its user: $!\n";
   }
-  # A terminal or a container stands between these commands and the files already.
-  return @command_ends = @files if $request->{terminal} or $request->{keeps_account};
+  # A terminal or a container stands between these commands and the sandbox's files already.
+  return @command_ends = @files if $request->{keeps_account} or $request->{terminal} and not $request->{redirects_output};
   for my $stream (@streams) {
     pipe $stream->{pipe}, $command_ends[@command_ends] or die "failed to create a pipe: $!\n";
     fcntl $stream->{pipe}, $F_SETFL, $O_NONBLOCK;

@@ -210,7 +210,7 @@ sub remove_temporary {
 sub become_command {
   my ($request) = @_;
   syscall $NUMBER{setsid};
-  attach_terminal() if $request->{terminal};
+  attach_terminal($request->{redirects_output}) if $request->{terminal};
   my $uid = $request->{owner} && !$request->{keeps_account} ? leave_agent_account(split ' ', $request->{owner}) : undef;
   # A container's relay does not have the task's account.
   require_directories($uid, @{ $request->{checks} }) if @{ $request->{checks} } and not $request->{keeps_account};
@@ -260,9 +260,11 @@ sub enter_directory {
   set_uids(-1, 0, -1) if $as_owner;
 }
 
-# Makes standard input the controlling terminal, so that Ctrl-C reaches the command, and sends both outputs there.
+# Makes standard input the controlling terminal, so that Ctrl-C reaches the command, and sends both outputs there. A
+# prelude that needs the copier's pipes does the latter itself.
 sub attach_terminal {
-  ioctl STDIN, $TIOCSCTTY, 0 and open STDOUT, '>&', 0 and open STDERR, '>&', 0 or die "the terminal: $!\n";
+  my ($keeps_pipes) = @_;
+  ioctl STDIN, $TIOCSCTTY, 0 and ($keeps_pipes or open STDOUT, '>&', 0 and open STDERR, '>&', 0) or die "the terminal: $!\n";
 }
 
 # The start time is field 22. The wrapper's name has no space.

@@ -77,10 +77,11 @@ export class TaskIo {
     this.relay.readOutput(
       target,
       range,
-      ({ data, offset, size }) => {
+      ({ data, ...position }) => {
+        const { offset, size } = position;
         const isLong = range.stream !== 'report' && size - offset - data.length >= GRANT_FROM_BYTES;
         const access = isLong && grant(target);
-        respond({ ...toDataField(data, respond.format), offset, size, ...(access && { access }) });
+        respond({ ...toDataField(data, respond.format), ...position, ...(access && { access }) });
       },
       refuse,
     );

@@ -31,7 +31,7 @@ export function relayCall(
     relay.readOutput(
       locateOutput(framework, call.read_output),
       call.read_output,
-      ({ data, ...position }) => respond({ ...toDataField(data, respond.format), ...position }),
+      ({ data, offset, size }) => respond({ ...toDataField(data, respond.format), offset, size }),
       refuse,
     );
   else {

@@ -3,8 +3,9 @@
  * the task cannot reach them. Each file is written atomically.
  *
  * The agent writes `created` before it launches the relay or bubblewrap, and `end` before it
- * removes the container. relay.pl writes `started`, or `refused` with the engine's response, and
- * `interrupted` if the engine went down and may have stopped the container.
+ * removes the container. relay.pl writes `started`, or `refused` with the engine's response,
+ * `interrupted` if the engine went down and may have stopped the container, and `gap` if output may
+ * have been lost meanwhile.
  */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -67,7 +68,7 @@ export class ContainerCheckpoint {
     this.directory = join(sandboxDirectory, 'container');
   }
 
-  has(name: keyof Contents | 'interrupted' | 'refused'): boolean {
+  has(name: keyof Contents | 'interrupted' | 'refused' | 'gap'): boolean {
     return existsSync(join(this.directory, name));
   }
 

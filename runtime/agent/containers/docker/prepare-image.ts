@@ -122,8 +122,13 @@ export async function prepareContainer(
       limits: undefined,
       directory: undefined,
       source: undefined,
+      redirectsOutput: undefined,
       argv: [...relay, id, ...rest],
-      env: { PATH: '/usr/bin:/bin', IS_OUTPUT_LOG: spec.isOutputLog ? 'yes' : '' },
+      env: {
+        PATH: '/usr/bin:/bin',
+        IS_OUTPUT_LOG: spec.isOutputLog ? 'yes' : '',
+        HAS_OUTPUT_FILES: spec.redirectsOutput ? 'yes' : '',
+      },
       runsAsAgent: true,
     },
   };

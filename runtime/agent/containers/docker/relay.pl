@@ -8,12 +8,12 @@
 # reads the container's stdout on 0 and stderr on 4.
 #
 # Once the container has started, the exit code is 0, or the errno of the first write that has lost output. With
-# IS_OUTPUT_LOG in the environment, such a loss is no error.
+# IS_OUTPUT_LOG in the environment, such a loss is no error. HAS_OUTPUT_FILES says that the task names output files.
 use strict;
 
 my ($socket, $id, $checkpoint, $input, @prelude) = @ARGV;
 my $has_terminal = $input =~ /=/;
-my ($EIO, $errno) = (5, 0);
+my ($EIO, $ECONNRESET, $errno) = (5, 104, 0);
 my @outputs = (undef, \*STDOUT, \*STDERR);
 # Docker's default, Ctrl-P Ctrl-Q, would hold back a key that shells use.
 my $DETACH_KEYS = 'ctrl-%5E,ctrl-%40,ctrl-_,ctrl-%40';
@@ -35,7 +35,11 @@ while (1) {
   # The streams have ended, because the container has exited or because the engine has gone. We trust the end only if
   # the engine that started the container still answers. Otherwise we wait for its successor, and attach again.
   last if is_same_engine() && (request('POST', 'wait'))[0];
-  last unless reattach();
+  my $has_survived = reattach();
+  my $has_exited = $has_survived && (request('GET', 'json'))[1] =~ /"Running":false/;
+  note_gap();
+  # An attach to a container that has just exited would never end.
+  last if $has_exited or not $has_survived;
 }
 close $_ for @outputs[1, 2];
 $errno = $EIO if $prelude and waitpid $prelude, 0 and $?;
@@ -110,9 +114,15 @@ sub reattach {
     select undef, undef, undef, 0.2;
   }
   unlink "$checkpoint/interrupted";
+  return 1;
+}
+
+# A starting engine discards what the container has written until we attach. The agent tells that to the readers of the
+# sandbox's output. A named file has no such reader, so the task fails instead.
+sub note_gap {
   write_all($outputs[2], "mesozoo: the Docker engine was restarted; some output may be missing\n");
-  # An attach to a container that has just exited would never end.
-  return (request('GET', 'json'))[1] !~ /"Running":false/;
+  return if $ENV{IS_OUTPUT_LOG};
+  $errno ||= $ECONNRESET if not write_checkpoint('gap') or $ENV{HAS_OUTPUT_FILES};
 }
 
 # Recognizes the container's first process as members.ts does.
