@@ -55,6 +55,14 @@ export interface EndsOptions extends Abortable {
   readonly after: string;
 }
 
+export interface UploadedSource {
+  readonly id: string;
+  readonly files: number;
+  readonly bytes: number;
+  /** After compression; 0 if the cluster had the source. */
+  readonly sentBytes: number;
+}
+
 export interface OutputChunk {
   readonly stream: 'stdout' | 'stderr';
   readonly data: Uint8Array;
@@ -73,8 +81,13 @@ export interface OutputChunk {
  * abort does not affect the task.
  */
 export interface Client {
-  /** Resolves once the task is stored. However often the request is repeated, it makes one task. */
+  /**
+   * Resolves once the task is stored. However often the request is repeated, it makes one task. Its
+   * `source` may be a local directory, which is uploaded first.
+   */
   submit(request: SubmitInput, options?: SubmitOptions): Promise<ReplyOf<'submit'>>;
+  /** Sends what the cluster lacks of a directory. Any number of tasks can have its `id` as `source`. */
+  upload(directory: string, options?: Abortable): Promise<UploadedSource>;
   get(task: TaskReference, options?: Abortable): Promise<TaskView>;
   /** Resolves when the task has ended, in whatever state, with its report and labels. Rejects with TIMEOUT. */
   wait(task: TaskReference, options?: WaitOptions): Promise<TaskSummary>;

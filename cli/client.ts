@@ -39,6 +39,7 @@ import type {
   WaitOptions,
 } from './client-types.ts';
 import { DEFAULT_URL, resolveAddress } from './core/config/address.ts';
+import { getSourceDirectory } from './sources/fields.ts';
 import { followEnds, readEnds } from './tasks/ends.ts';
 import { followEvents, readOutput } from './tasks/follow.ts';
 import { listTaskPages } from './tasks/lookup.ts';
@@ -110,11 +111,25 @@ class TaskClient implements Client {
       : undefined;
     const environment = here ? inheritEnvironment(options.trace !== undefined, account) : undefined;
     try {
-      const complete = environment?.apply(request) ?? request;
+      const local = environment?.apply(request) ?? request;
+      const directory = getSourceDirectory(local);
+      const complete =
+        directory === undefined
+          ? local
+          : { ...local, source: (await this.upload(directory, { signal })).id };
       return await this.write((connection) => submitTask(connection, complete, options), signal);
     } finally {
       environment?.cleanUp();
     }
+  }
+
+  async upload(directory: string, { signal: outer }: Abortable = {}) {
+    const { uploadDirectory } = await import('./sources/upload.ts');
+    const { snapshot, sentBytes } = await this.read(
+      ({ call }, signal) => uploadDirectory(call, directory, { env: process.env, signal }),
+      outer,
+    );
+    return { id: snapshot.id, files: snapshot.items.length, bytes: snapshot.bytes, sentBytes };
   }
 
   get(task: TaskReference, { signal }: Abortable = {}) {

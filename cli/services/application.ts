@@ -5,6 +5,7 @@ import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import type { Context, Interrupt } from '../core/context.ts';
 import { exitCodes } from '../core/exit-codes.ts';
 import { printResult } from '../core/print-result.ts';
+import { printFiles, sendSources } from '../sources/send.ts';
 import { NoteSummary } from './file/notes.ts';
 import type { ServiceFile } from './file/service-file.ts';
 import { type FollowOptions, followChange, followShutdown } from './follow.ts';
@@ -18,15 +19,16 @@ import type { EmptyVolumesOptions } from './volumes.ts';
 export async function applyFile(
   context: Context,
   file: ServiceFile,
-  services: ServiceInput[],
+  local: ServiceInput[],
   options: FollowOptions & OwnerOptions & EmptyVolumesOptions,
 ): Promise<number> {
   await requireApplicationOwner(context, file.application, options);
+  if (file.isApplication) await checkLeftovers(context, local, options);
+  const { requests: services } = await sendSources(context, local);
   if (!file.isApplication) {
     const reply = await locateError(file, send(context, 'service.apply', services[0]!));
     return followChange(context, reply, options);
   }
-  await checkLeftovers(context, services, options);
   const { schedules } = file;
   const reply = await locateError(file, send(context, 'service.applyAll', { services, schedules }));
   for (const change of reply.schedules ?? [])
@@ -43,11 +45,13 @@ export async function applyFile(
 export async function planFile(
   context: Context,
   file: ServiceFile,
-  services: ServiceInput[],
-  options: OwnerOptions & EmptyVolumesOptions,
+  local: ServiceInput[],
+  options: OwnerOptions & EmptyVolumesOptions & { readonly dryRun?: boolean },
 ): Promise<number> {
   await requireApplicationOwner(context, file.application, options);
-  await checkLeftovers(context, services, options);
+  await checkLeftovers(context, local, options);
+  const { requests: services, snapshots } = await sendSources(context, local, { dryRun: true });
+  if (options.dryRun) printFiles(context, snapshots);
   const reply = file.isApplication
     ? await locateError(
         file,

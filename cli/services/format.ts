@@ -22,6 +22,7 @@ import { applyStyle, sanitize } from '../format/sanitize.ts';
 import { type Column, formatPairs, formatPercent, formatTable } from '../format/table.ts';
 import { formatLocalTime } from '../format/times.ts';
 import { formatVolumesTable } from '../format/volumes.ts';
+import { abbreviateSourceId } from '../sources/fields.ts';
 import { formatLastEnds } from './health.ts';
 
 type State = ServiceState | DeploymentState | InstanceState;
@@ -68,7 +69,10 @@ export function formatIndexes(indexes: readonly number[]): string {
     .join(',');
 }
 
-export function formatChange({ field, from, to }: FieldChange): string {
+export function formatChange({ field, ...change }: FieldChange): string {
+  const [from, to] = [change.from, change.to].map((json) =>
+    json && field === 'source' ? abbreviateSourceId(json.slice(1)) : json,
+  );
   // The master lists a change of an encrypted field without its values.
   const values = (from ?? to) === undefined ? 'changed' : `${from ?? 'unset'} → ${to ?? 'unset'}`;
   return sanitize(`${field}: ${values}`);

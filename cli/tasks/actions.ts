@@ -32,15 +32,15 @@ export interface TaskAction<Options> {
   readonly name: ActionName;
   readonly description: string;
   /** Additional request fields. Called once per request. */
-  readonly fields?: (
-    options: Options,
-    connection: Connection,
-  ) => ActionFields | Promise<ActionFields>;
+  readonly fields?: (options: Options, context: Context) => ActionFields | Promise<ActionFields>;
 }
 
 type ActionName = 'kill' | 'hold' | 'release' | 'change' | 'retry';
 type BulkFields = Omit<CallRequest<'task.bulk'>, 'do'>;
-type ActionFields = Pick<BulkFields, 'graceSeconds' | 'changes' | 'idempotencyKey'>;
+type ActionFields = Pick<
+  BulkFields,
+  'graceSeconds' | 'changes' | 'idempotencyKey' | 'source' | 'install'
+>;
 
 interface SelectorOptions {
   readonly all?: boolean;
@@ -114,7 +114,7 @@ export function addTaskAction<Options>(
       if (words.length === 0 && !isFiltered)
         return command.error(`error: specify which tasks, for example: mesozoo ${action} report`);
       return runWithCluster(deps, command, (context) => {
-        const run = { context, action, fields: async () => fields?.(options, context.connection) };
+        const run = { context, action, fields: async () => fields?.(options, context) };
         return isFiltered || words.some(isPattern)
           ? runInBulk(run, words, options)
           : runOnEach(run, words);

@@ -11,7 +11,9 @@ import {
   jobFiles,
   jobSecrets,
   localFile,
+  localSourceFields,
   schemaLocation,
+  sharedSourceFields,
 } from '../tasks/job-file.ts';
 import { serviceSpec } from './service-spec.ts';
 import { serviceSchedules } from './spec/commands.ts';
@@ -24,6 +26,7 @@ const file = localFile.safeExtend(serviceSpec.shape.files.unwrap().element.shape
 /** Checks each field alone. `serviceSpec` checks their combination, once the values have been read. */
 export const serviceFields = z.strictObject({
   ...z.object(serviceSpec.shape).omit({ application: true }).shape,
+  ...localSourceFields,
   secrets: jobSecrets,
   files: z.array(file).max(limits.filesPerTask).optional().describe(jobFiles.description!),
 });
@@ -49,6 +52,7 @@ export function buildApplicationSchema<Service extends z.ZodType>(service: Servi
     name: applicationName
       .optional()
       .describe('Scopes the services and volumes: `db` of `shop` is `shop-db` in the cluster'),
+    ...sharedSourceFields,
     volumes: applicationVolumes.optional(),
     networks: applicationNetworks,
     services: z

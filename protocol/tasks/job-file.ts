@@ -48,6 +48,35 @@ export const jobFiles = z
     'Small files for the sandbox. Without `data` or `dataBase64`, the content is that of the local file `source` (default: `path`), relative to this file',
   );
 
+const sourceDirectory = z.string().min(1).max(limits.pathBytes);
+
+/** The top-level fields of a job file or an application's file. */
+export const sharedSourceFields = {
+  source: sourceDirectory
+    .optional()
+    .describe(
+      'A directory to send, relative to this file: the default `source` of each task or service without an image',
+    ),
+  install: submitRequest.shape.install.describe('The default `install` for that source'),
+};
+
+/** The fields of a task or a service in a file. The command line sends the directory. */
+export const localSourceFields = {
+  source: z
+    .union([sourceDirectory, z.literal(false)], 'expected a directory, such as ".", or false')
+    .optional()
+    .describe(
+      "A directory to send, relative to this file; the command starts in a copy of it. `false` declines the file's",
+    ),
+  install: z
+    .union(
+      [submitRequest.shape.install.unwrap(), z.literal(false)],
+      'expected a command, {command, inputs}, or false',
+    )
+    .optional()
+    .describe(`${submitRequest.shape.install.description}. \`false\` declines the file's`),
+};
+
 /** Top-level keys that are ignored, to hold YAML anchors as in Docker Compose. */
 export const extensionKey = /^x-/;
 
@@ -59,6 +88,7 @@ export const schemaLocation = z
 export function buildJobFileSchema<Task extends z.ZodType>(task: Task) {
   return z.strictObject({
     $schema: schemaLocation,
+    ...sharedSourceFields,
     tasks: z.array(task).min(1).max(limits.tasksPerJob),
   });
 }
@@ -71,6 +101,7 @@ export function jobJsonSchema(): object {
       dependsOn: jobDependencies,
       secrets: jobSecrets,
       files: jobFiles,
+      ...localSourceFields,
     })
     .meta(submitRequest.meta()!);
   return toEditorSchema('A job for mesozoo submit -f', buildJobFileSchema(task));

@@ -62,7 +62,7 @@ Examples:
     const invalid = words.find((word) => !/^[^:/]+:/.test(word));
     if (invalid !== undefined)
       return command.error(
-        `error: "${invalid}" is not TASK:PATH, as in: mesozoo cp train:result.txt . (to send files to a task, use submit --include)`,
+        `error: "${invalid}" is not TASK:PATH, as in: mesozoo cp train:result.txt . (to send files to a task, use submit --source)`,
       );
     return runWithCluster(deps, command, (context) =>
       copyAll(context, words, rest.at(-1)!, options),

@@ -78,7 +78,8 @@ Examples:
   setAction(deps, run, runOnce);
 }
 
-type FileOptions = Parameters<typeof applyFile>[3] & ComposeOptions & { readonly print?: true };
+type FileOptions = Parameters<typeof applyFile>[3] &
+  ComposeOptions & { readonly print?: true; readonly dryRun?: true };
 
 function addFileCommands(service: Command, deps: CommandDeps): void {
   const setFileAction = (command: Command, run: typeof applyFile) =>
@@ -102,8 +103,12 @@ function addFileCommands(service: Command, deps: CommandDeps): void {
     'app.yaml --var TAG=v2 --env-file .env',
     'compose.yaml',
     '--detach - < web.json',
-  ]).option(...detachOption);
-  setFileAction(apply, applyFile);
+  ])
+    .option(...detachOption)
+    .option('--dry-run', 'only list the files of the sources, and show the plan');
+  setFileAction(apply, (context, file, services, options: FileOptions) =>
+    (options.dryRun ? planFile : applyFile)(context, file, services, options),
+  );
 
   const plan = addSubcommand(
     service,

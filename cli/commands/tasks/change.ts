@@ -41,7 +41,7 @@ export function addChange(program: Command, deps: CommandDeps): void {
   const command = addTaskAction(program, deps, {
     name: 'change',
     description: 'change the queue, priority, resources or times of waiting tasks',
-    fields: async (options: ChangeOptions, connection) => {
+    fields: async (options: ChangeOptions, { connection }) => {
       const changes = await buildChanges(options, connection);
       if (changes !== undefined) return { changes };
       throw new MesozooError(

@@ -18,7 +18,10 @@ import { sanitize } from '../../format/sanitize.ts';
 import { formatPairs, formatTable } from '../../format/table.ts';
 import { truncate } from '../../format/text-width.ts';
 import { formatLocalTime, requireKnownLocalZone } from '../../format/times.ts';
+import { abbreviateSourceId } from '../../sources/fields.ts';
+import { sendSources } from '../../sources/send.ts';
 import { runSession } from '../../tasks/attached/session.ts';
+import { buildSourceFields } from '../../tasks/options/source-options.ts';
 import {
   createSubmitEnvironment,
   fetchOwnerAccount,
@@ -36,6 +39,7 @@ interface AddOptions extends SubmitOptions, Pick<ScheduleInput, 'missed' | 'over
 /** Options of `submit` that apply only to a single run, and so not to a schedule. */
 const SINGLE_RUN_OPTIONS = [
   'detach',
+  'get',
   'pty',
   'dry-run',
   'depends-on',
@@ -131,8 +135,8 @@ function addAdd(cron: Command, deps: CommandDeps): void {
     .addHelpText(
       'after',
       `
-A command's tasks have the schedule's name, so mesozoo logs NAME prints the output of the latest run. A job file is read
-now; after editing it, add it again with --replace.
+A command's tasks have the schedule's name, so mesozoo logs NAME prints the output of the latest run. A job file and
+--source are read now; after an edit, add the schedule again with --replace.
 
 Examples:
   mesozoo cron add '30 2 * * mon-fri' --name backup --timeout 2h -- ./backup.sh
@@ -167,9 +171,7 @@ Examples:
       const submitEnvironment = createSubmitEnvironment(context, options, account);
       const tasks =
         file === undefined
-          ? {
-              task: submitEnvironment.apply(await buildRequest(context.connection, words, options)),
-            }
+          ? await buildScheduledTask(context, words, options, submitEnvironment)
           : await readScheduledJob(context, file, options, submitEnvironment);
       const request: ScheduleInput = {
         schedule,
@@ -185,19 +187,30 @@ Examples:
   });
 }
 
+async function buildScheduledTask(
+  context: Context,
+  words: readonly string[],
+  options: AddOptions,
+  submitEnvironment: SubmitEnvironment,
+): Promise<Pick<ScheduleInput, 'task'>> {
+  const local = submitEnvironment.apply(await buildRequest(context.connection, words, options));
+  return { task: (await sendSources(context, [local])).requests[0]! };
+}
+
 /** Validates a job file as `submit --file` does. The schedule is named after the file by default. */
 async function readScheduledJob(
-  { connection }: Context,
+  context: Context,
   file: string,
-  { name = deriveTaskName([parse(file).name]), notify }: AddOptions,
+  options: AddOptions,
   submitEnvironment: SubmitEnvironment,
 ): Promise<Pick<ScheduleInput, 'name' | 'job'>> {
   // Loaded lazily: these modules need the request schemas, which the other commands do not.
   const { readJob } = await import('../../tasks/jobs/job.ts');
   const { prepareJob } = await import('../../tasks/jobs/check.ts');
-  const { tasks } = await prepareJob(connection, readJob(file), submitEnvironment, notify);
+  const job = readJob(file, buildSourceFields(options));
+  const { tasks } = await prepareJob(context, job, submitEnvironment, options);
   return {
-    name,
+    name: options.name ?? deriveTaskName([parse(file).name]),
     job: tasks.map(({ request, dependsOn }) => ({ task: request, dependsOn: [...dependsOn] })),
   };
 }
@@ -302,7 +315,7 @@ function formatDetails(view: ScheduleView): string {
     ['schedule', `${view.schedule} (${view.timeZone})`],
     ['command', formatCommand(view)],
     view.service === undefined
-      ? ['directory', view.redacted ? '-' : (view.task.cwd ?? '(empty sandbox)')]
+      ? ['directory', view.redacted ? '-' : formatDirectory(view)]
       : ['service', view.service],
     ['missed runs', view.missed === 'once' ? 'run once afterwards' : 'skipped'],
     ['overlap', view.overlap ? 'yes' : 'no'],
@@ -315,6 +328,11 @@ function formatDetails(view: ScheduleView): string {
     ['last success', view.lastSuccess ? formatLocalTime(view.lastSuccess.atMs) : '-'],
     ['last skipped', skipped ? `${formatLocalTime(skipped.dueAtMs)} ${skipped.reason}` : '-'],
   ]);
+}
+
+function formatDirectory({ task: { source, cwd } }: ScheduleView): string {
+  if (source === undefined) return cwd ?? '(empty sandbox)';
+  return `${cwd ?? '.'} in a copy of the source ${abbreviateSourceId(source)}`;
 }
 
 function formatNextRun({ paused, nextAtMs }: ScheduleView): string {

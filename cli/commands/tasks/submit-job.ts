@@ -6,8 +6,10 @@ import { type Context, waitForReader } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
+import { printFiles } from '../../sources/send.ts';
 import type { Job } from '../../tasks/jobs/job.ts';
 import { createJobPrinter, runJob, submitTasks } from '../../tasks/jobs/run.ts';
+import { buildSourceFields, type SourceOptions } from '../../tasks/options/source-options.ts';
 import {
   createSubmitEnvironment,
   fetchOwnerAccount,
@@ -15,7 +17,7 @@ import {
 } from '../../tasks/options/submit-environment.ts';
 import { warnOfUnenforcedLimits } from '../../tasks/options/unenforced-limits.ts';
 
-export interface JobOptions extends SubmitEnvironmentOptions {
+export interface JobOptions extends SubmitEnvironmentOptions, SourceOptions {
   readonly detach?: boolean;
   readonly dryRun?: boolean;
   readonly notify?: string;
@@ -24,6 +26,7 @@ export interface JobOptions extends SubmitEnvironmentOptions {
 /** The options that are allowed with --file. */
 const JOB_FILE_OPTIONS = [
   ...['file', 'detach', 'dryRun', 'notify', 'export', 'secret', 'cwd', 'include'],
+  ...['source', 'install', 'installInput'],
   ...['nats', 'cluster', 'context', 'config', 'json'],
 ];
 
@@ -50,18 +53,18 @@ export async function submitFile(
   // Loaded lazily: these modules need the request schemas, which a plain `submit` does not.
   const { readJob } = await import('../../tasks/jobs/job.ts');
   const { prepareJob } = await import('../../tasks/jobs/check.ts');
-  const read = readJob(file);
+  const read = readJob(file, buildSourceFields(options));
   await runWithCluster(deps, command, async (context) => {
-    const { connection } = context;
     const account = await fetchOwnerAccount(context.connection, context.env);
     const submitEnvironment = createSubmitEnvironment(context, options, account);
-    const job = await prepareJob(connection, read, submitEnvironment, options.notify);
+    const job = await prepareJob(context, read, submitEnvironment, options);
     await warnOfUnenforcedLimits(
       context,
       job.tasks.map(({ request }) => request),
     );
     if (options.dryRun === true) {
       submitEnvironment.cleanUp();
+      printFiles(context, job.snapshots);
       if (context.json) context.printJson(job.tasks.map(({ name }) => ({ name })));
       else context.print(`${file} is valid; no tasks were submitted\n`);
       return exitCodes.ok;

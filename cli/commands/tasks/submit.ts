@@ -13,6 +13,8 @@ import type { Context } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
+import { printFiles, sendSources, toListing } from '../../sources/send.ts';
+import type { Snapshot } from '../../sources/snapshot.ts';
 import { type ArrayOptions, extractArray } from '../../tasks/arrays/arguments.ts';
 import { waitForArray } from '../../tasks/arrays/run.ts';
 import { withInput } from '../../tasks/attached/requested-input.ts';
@@ -27,6 +29,7 @@ import { buildLimits, type LimitOptions } from '../../tasks/options/limit-option
 import type { GpuOption } from '../../tasks/options/placement-arguments.ts';
 import { buildRetry, type RetryOptions } from '../../tasks/options/retry-options.ts';
 import { explainScript } from '../../tasks/options/script-check.ts';
+import { buildSourceFields } from '../../tasks/options/source-options.ts';
 import {
   buildConstraints,
   buildWaitFields,
@@ -57,6 +60,7 @@ export interface SubmitOptions
     StopOptions,
     WaitOptions {
   readonly file?: string;
+  readonly get?: readonly string[];
   readonly pty?: boolean;
   readonly killOnExit?: boolean;
   readonly name?: string;
@@ -95,6 +99,7 @@ export function addSubmit(program: Command, deps: CommandDeps): void {
       'after',
       `
 The task starts in the current directory, with your environment, on an agent that can see this directory.
+With --source, it starts in a copy of the directory, on any agent.
 The first Ctrl-C sends SIGINT to the task, the second kills it, and the third detaches. If the terminal closes, the task
 keeps running; reconnect with mesozoo attach TASK. Piped input becomes the task's stdin, except with --detach.
 
@@ -106,6 +111,7 @@ Examples:
   mesozoo submit --cpus 0.5 --mem 1g --name count -- 'seq 1000 | wc -l'
   mesozoo submit --dry-run --cpus 16 --where gpu=a100 -- python3 train.py
   mesozoo submit --nodes 2 -- 'echo rank $MESOZOO_RANK of $MESOZOO_RANKS on $MESOZOO_HOSTS'
+  mesozoo submit --source . --install 'npm ci' --get out -- node render.ts
   seq 9 | mesozoo submit -- sort -r
 
 Arrays, where {} is replaced by the value and $MESOZOO_INDEX is the index:
@@ -150,10 +156,13 @@ async function submitAndFollow(
   const account = await fetchOwnerAccount(context.connection, context.env);
   const submitEnvironment = createSubmitEnvironment(context, options, account);
   const described = submitEnvironment.apply(baseRequest);
-  const request = withInput(context, described, options);
+  const results = await createResultFetcher(context, options);
+  const { requests, snapshots } = await sendSources(context, [described], options);
+  if (snapshots[0]) results?.setSource(snapshots[0], described.cwd);
+  const request = withInput(context, requests[0]!, options);
   await warnOfUnenforcedLimits(context, [request]);
   if (options.dryRun === true)
-    return runDryRun(context, request).finally(submitEnvironment.cleanUp);
+    return runDryRun(context, request, snapshots).finally(submitEnvironment.cleanUp);
   const submitted = await submitUnlessInterrupted(context, request).finally(
     submitEnvironment.cleanUp,
   );
@@ -168,7 +177,8 @@ async function submitAndFollow(
     context.report(
       `mesozoo: output goes to ${options.output}; to follow it, run: mesozoo logs -f ${number}`,
     );
-  if (baseRequest.array !== undefined) return waitForArray(context, submitted);
+  if (baseRequest.array !== undefined)
+    return waitForArray(context, submitted, (array) => results?.fetch(array));
   if (ranks > RANKS_SHOWN)
     context.report(
       `mesozoo: showing the output of the first ${RANKS_SHOWN} ranks; for another, run: mesozoo logs --rank N ${number}`,
@@ -190,14 +200,39 @@ async function submitAndFollow(
   // alone. Open MPI 5 then exits with this code, and prints nothing that would explain it.
   if (task.exitCode === OPEN_MPI_GUARD_EXIT_CODE && needsMpiGuard(described))
     context.report(`mesozoo: if MPI_Init has failed, ${MPI_ADVICE}`);
-  return taskToExitCode(task);
+  const hasResults = (await results?.fetch(task)) ?? true;
+  return taskToExitCode(task) || (hasResults ? exitCodes.ok : exitCodes.failed);
+}
+
+async function createResultFetcher(context: Context, { get: paths }: SubmitOptions) {
+  if (paths === undefined) return undefined;
+  // Loaded lazily, like the code that sends a source.
+  const { ResultFetcher } = await import('../../tasks/files/results.ts');
+  return new ResultFetcher(context, paths, context.workingDirectory?.().directory() ?? '.');
+}
+
+/** Throws BAD_ARGUMENT for an option that would have no effect. */
+function checkSourceOptions({ source, install, get, cwd, include, uri }: SubmitOptions): void {
+  if (source !== undefined) return;
+  if (install !== undefined)
+    throw new MesozooError('BAD_ARGUMENT', '--install needs --source, as in: --source .');
+  if (get !== undefined && (cwd ?? include ?? uri) === undefined)
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      '--get: the task would write to this very directory; to run it in a copy, add --source .',
+    );
 }
 
 /** Implements --dry-run. Exits with 0 even if the task would have to wait. */
-async function runDryRun(context: Context, request: SubmitInput): Promise<number> {
+async function runDryRun(
+  context: Context,
+  request: SubmitInput,
+  snapshots: readonly Snapshot[],
+): Promise<number> {
   const { connection } = context;
   const reply = await connection.call('task.plan', request);
-  if (context.json) context.printJson(reply);
+  printFiles(context, snapshots);
+  if (context.json) context.printJson({ ...reply, source: snapshots.map(toListing)[0] });
   else context.print(formatPlan(await abbreviateExplanation(connection, reply)));
   return exitCodes.ok;
 }
@@ -212,6 +247,7 @@ export async function buildRequest(
   options: SubmitOptions,
 ): Promise<SubmitInput> {
   const { words, array } = extractArray(typed, options);
+  checkSourceOptions(options);
   const { cpus, mem, disk = 0, gpus, ports = 0 } = options;
   const constraint = gpus?.constraint
     ? [...(options.constraint ?? []), gpus.constraint]
@@ -234,6 +270,7 @@ export async function buildRequest(
     },
     ...optional('env', options.env),
     ...buildFileFields(options),
+    ...buildSourceFields(options),
     ...optional('array', array),
     ...optional('limits', buildLimits(options)),
     ...(await buildWaitFields(connection, options, array)),

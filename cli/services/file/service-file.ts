@@ -15,6 +15,7 @@ import { serviceNamePattern, toFullName, toShortName } from '#protocol/services/
 import { decodeText } from '#runtime/basics/user-text.ts';
 import { readInput, toInputLabel } from '../../core/bounded-input.ts';
 import type { Platform } from '../../core/context.ts';
+import type { SourceFields } from '../../sources/fields.ts';
 import {
   documentLimit,
   type FieldIssue,
@@ -37,6 +38,8 @@ const applicationSchema = buildApplicationSchema(z.unknown());
 /** These fields are checked once their variables are filled in. */
 const unfilledSchema = applicationSchema.extend({
   name: z.unknown().optional(),
+  source: z.unknown().optional(),
+  install: z.unknown().optional(),
   volumes: z.unknown().optional(),
   networks: z.unknown().optional(),
   schedules: z.record(z.string(), z.unknown(), 'expected a map of schedules').optional(),
@@ -127,6 +130,7 @@ export class ServiceFile {
       for (const name of [getField(fields, ['secrets'])].flat())
         if (typeof name === 'string') variables.secretNames.add(name);
     const application = this.readScope();
+    const shared = this.readSharedSource();
     this.services = this.entries.map(({ prefix, fields, isInterpolated }) => {
       const addPrefix = ({ path, message }: FieldIssue) => ({
         path: [...prefix, ...path],
@@ -135,6 +139,7 @@ export class ServiceFile {
       const service = readService(fields, {
         variables: isInterpolated ? variables : undefined,
         application,
+        shared,
         env: { ...env, ...variables.fromFiles },
         resolveLocal: (file) => resolve(dirname(this.path), file),
         createError: (issues) => this.createError(issues.map(addPrefix)),
@@ -197,6 +202,14 @@ export class ServiceFile {
     if (tooLong === undefined) return { name, services, volumes: volumes ?? {}, networks };
     const message = `the full name ${toFullName(name, tooLong)} has more than 63 characters: shorten one of its parts${this.isTranslation ? ', as with --project-name' : ''}`;
     throw this.createError([{ path: ['services', tooLong], message }]);
+  }
+
+  private readSharedSource(): SourceFields {
+    if (!this.isApplication) return {};
+    const [source, install] = [this.readTopLevel('source'), this.readTopLevel('install')];
+    if (install === undefined || source !== undefined) return { source, install };
+    const message = 'needs a source beside it, as in "source: ."';
+    throw this.createError([{ path: ['install'], message }]);
   }
 
   /** Returns a field beside `services`, with its variables filled in. */
@@ -276,6 +289,6 @@ export class ServiceFile {
 function explainHeaderIssue(issue: z.core.$ZodIssue): FieldIssue[] {
   if (issue.code !== 'unrecognized_keys') return [issue];
   const message =
-    'unknown field: beside services, a file has only name, volumes, networks, schedules, variables and x-… keys';
+    'unknown field: beside services, a file has only name, source, install, volumes, networks, schedules, variables and x-… keys';
   return issue.keys.map((key) => ({ path: [key], message }));
 }

@@ -13,6 +13,7 @@ import { serviceFields } from '#protocol/services/service-file.ts';
 import { type ServiceInput, serviceSpec } from '#protocol/services/service-spec.ts';
 import { portKinds } from '#protocol/tasks/spec/check-kinds.ts';
 import type { Platform } from '../../core/context.ts';
+import { chooseSourceFields, type SourceFields, withPlaceholderId } from '../../sources/fields.ts';
 import type { FieldIssue } from '../../tasks/jobs/document.ts';
 import { parseWithUnits } from '../../tasks/jobs/field-units.ts';
 import { readSecrets, toSecretFields } from '../../tasks/options/secrets.ts';
@@ -28,6 +29,8 @@ export interface ReaderOptions {
   readonly application: ApplicationScope | undefined;
   /** The source of secrets. */
   readonly env: Platform['env'];
+  /** The fields beside `services`. */
+  readonly shared: SourceFields;
   resolveLocal(path: string): string;
   /** The paths are relative to the service. */
   createError(issues: readonly FieldIssue[]): Error;
@@ -38,7 +41,7 @@ const CHECK_PORT = new RegExp(`^(healthCheck|readinessCheck),(${portKinds.join('
 const DEPTH_MAX = 6;
 const SCALAR = /^(-?(0|[1-9]\d*)(\.\d+)?|true|false)$/;
 
-/** Throws the result of `createError`. */
+/** The result's `source` is a local directory. Throws the result of `createError`. */
 export function readService(written: unknown, options: ReaderOptions): ServiceInput {
   const { variables, application, env, resolveLocal, createError } = options;
   const validate = (schema: z.ZodType, value: unknown) => {
@@ -59,8 +62,12 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
 
   const fields = variables ? fillFields(written, variables) : written;
   validate(serviceFields, fields);
-  const { secrets, files, ...rest } = fields as z.input<typeof serviceFields>;
-  const request: ServiceInput = rest;
+  const { secrets, files, source, install, ...rest } = fields as z.input<typeof serviceFields>;
+  const own = { source, install, image: rest.image };
+  const request: ServiceInput = {
+    ...rest,
+    ...chooseSourceFields(own, options.shared, resolveLocal),
+  };
   const sources = readField(['secrets'], () => readSecrets(secrets ?? [], env, resolveLocal));
   Object.assign(request, toSecretFields(sources, rest.namedSecrets));
   if (files !== undefined)
@@ -74,8 +81,10 @@ export function readService(written: unknown, options: ReaderOptions): ServiceIn
   // whether it comes from an application's file or from a file of its own.
   if (variables && needsAgent(request)) request.interpolate = true;
   const scoped = application ? scopeService(request, application, createError) : request;
-  validate(serviceSpec, scoped);
-  return scoped;
+  // The check replaces units in place, so the directory is put back afterwards.
+  const checked = withPlaceholderId(scoped);
+  validate(serviceSpec, checked);
+  return scoped.source === undefined ? checked : { ...checked, source: scoped.source };
 }
 
 /** Returns a copy with the variables filled in, except in the content of files. */

@@ -14,9 +14,13 @@ import { ArrayOutput } from './output.ts';
 
 /**
  * Resolves with 0 if all elements finished and no output was dropped. The first Ctrl-C kills the
- * array; the second detaches.
+ * array; the second detaches. `fetchResults` resolves with false if it has reported a failure.
  */
-export async function waitForArray(context: Context, array: TaskRef): Promise<number> {
+export async function waitForArray(
+  context: Context,
+  array: TaskRef,
+  fetchResults?: (array: TaskView) => Promise<boolean> | undefined,
+): Promise<number> {
   const { connection } = context;
   const { taskId } = array;
   const number = formatTaskNumber(array);
@@ -54,7 +58,9 @@ export async function waitForArray(context: Context, array: TaskRef): Promise<nu
       for (const line of formatFailureCauses(elements))
         context.report(`mesozoo: ${sanitize(line)}`);
     reportResult(context, task);
-    return task.state === 'TASK_FINISHED' && !output.hasGaps ? exitCodes.ok : exitCodes.failed;
+    interrupts.stop();
+    const isWhole = ((await fetchResults?.(task)) ?? true) && !output.hasGaps;
+    return task.state === 'TASK_FINISHED' && isWhole ? exitCodes.ok : exitCodes.failed;
   } finally {
     interrupts.stop();
     output.stop();

@@ -5,21 +5,25 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { parseIndices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
+import type { Context } from '../../core/context.ts';
+import { withPlaceholderId } from '../../sources/fields.ts';
+import { sendSources } from '../../sources/send.ts';
+import type { Snapshot } from '../../sources/snapshot.ts';
 import type { SubmitEnvironment } from '../options/submit-environment.ts';
 import { badArgument } from './document.ts';
 import type { Job, JobDependency, JobTask } from './job.ts';
 
 /**
- * Returns the job ready to submit: with the submit environment applied, and `notify` as a default.
- * Only gangs and very large requests need a check by the master. On failure it cleans up the submit
+ * Returns the job ready to submit: with the submit environment applied, `notify` as a default, and
+ * its sources sent. Only gangs and very large requests need a check by the master. On failure it cleans up the submit
  * environment and throws a MesozooError that names the task.
  */
 export async function prepareJob(
-  connection: Connection,
+  context: Context,
   { tasks }: Job,
   submitEnvironment: SubmitEnvironment,
-  notify: string | undefined,
-): Promise<Job> {
+  { notify, dryRun }: { readonly notify?: string; readonly dryRun?: boolean },
+): Promise<Job & { readonly snapshots: readonly Snapshot[] }> {
   const checked: JobTask[] = [];
   const byName = new Map(tasks.map((task) => [task.name, task]));
   const keys = new Set<string>();
@@ -38,7 +42,7 @@ export async function prepareJob(
         throw badArgument('deadlineAtMs: specify a later time');
       for (const one of task.dependsOn) checkElements(task, one, byName.get(one.task)!);
       if ((gang ?? request.namedSecrets) !== undefined || isLarge(task))
-        await plan(connection, task);
+        await plan(context.connection, task);
       checked.push(task);
     } catch (cause) {
       submitEnvironment.cleanUp();
@@ -46,7 +50,12 @@ export async function prepareJob(
       const message = `"${parsed.name}": ${cause.message}; no task was submitted`;
       throw new MesozooError(cause.code, message, { cause });
     }
-  return { tasks: checked };
+  const local = checked.map(({ request }) => request);
+  const { requests, snapshots } = await sendSources(context, local, { dryRun }).catch((error) => {
+    submitEnvironment.cleanUp();
+    throw error;
+  });
+  return { tasks: checked.map((task, at) => ({ ...task, request: requests[at]! })), snapshots };
 }
 
 /**
@@ -61,7 +70,7 @@ function isLarge({ request }: JobTask): boolean {
 }
 
 async function plan({ call }: Connection, { request }: JobTask): Promise<void> {
-  const { never, summary } = await call('task.plan', request);
+  const { never, summary } = await call('task.plan', withPlaceholderId(request));
   if (never === true && request.gang !== undefined)
     throw new MesozooError('GANG_TOO_LARGE', `gang: ${summary}`);
 }

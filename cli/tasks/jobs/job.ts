@@ -13,9 +13,11 @@ import {
   jobDependencies,
   jobFiles,
   jobSecrets,
+  localSourceFields,
 } from '#protocol/tasks/job-file.ts';
 import { type Dependency, type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
 import { didYouMean } from '#runtime/basics/suggest.ts';
+import { chooseSourceFields, type SourceFields, withPlaceholderId } from '../../sources/fields.ts';
 import { readLocalFile } from '../options/submit-environment.ts';
 import { badArgument, formatIssue, listFields, parseFields, readText } from './document.ts';
 import { parseWithUnits } from './field-units.ts';
@@ -41,22 +43,29 @@ export interface Job {
 
 const CYCLE_NAMES_SHOWN = 20;
 const jobFile = buildJobFileSchema(z.looseObject({ name: z.string() }));
+const taskSourceFields = z.looseObject(localSourceFields);
 
-/** Throws BAD_ARGUMENT, naming the file, the task and the field. */
-export function readJob(path: string): Job {
-  return parseJob(readText(path), path);
+/**
+ * `options` replace the file's top-level fields. Throws BAD_ARGUMENT, naming the file, the task and
+ * the field.
+ */
+export function readJob(path: string, options?: SourceFields): Job {
+  return parseJob(readText(path), path, options);
 }
 
-export function parseJob(text: string, source: string): Job {
+export function parseJob(text: string, source: string, options?: SourceFields): Job {
   const value = parseFields(text, source, 'list all tasks under one "tasks" key');
   const file = jobFile.safeParse(value);
   if (!file.success)
     throw badArgument(
       `${source}: ${formatIssues(file.error)}; a job is {"tasks": [{"name": …, "command": …}]}`,
     );
+  const shared = { source: file.data.source, install: file.data.install, ...options };
+  if (shared.install !== undefined && shared.source === undefined)
+    throw badArgument(`${source}: install: needs a source beside it, as in "source: ."`);
   const lists = new DependencyLists(source);
   const tasks = file.data.tasks.map((raw, index) =>
-    readTask(raw, `${source}: tasks[${index}]`, dirname(source), lists),
+    readTask(raw, `${source}: tasks[${index}]`, dirname(source), lists, shared),
   );
   return { tasks: sortTopologically(tasks, source) };
 }
@@ -95,10 +104,15 @@ function readTask(
   where: string,
   directory: string,
   lists: DependencyLists,
+  shared: SourceFields,
 ): JobTask {
-  const { dependsOn, secrets, ...request } = raw;
+  const { dependsOn, secrets, source: _, install: __, ...request } = raw;
   const label = `${where} (${JSON.stringify(raw.name)})`;
   if (raw.files !== undefined) request.files = readFiles(raw.files, label, directory);
+  const own = taskSourceFields.safeParse(raw);
+  if (!own.success) throw badArgument(`${label}: ${formatIssues(own.error)}`);
+  const sourceFields = chooseSourceFields(own.data, shared, (path) => resolve(directory, path));
+  Object.assign(request, withPlaceholderId(sourceFields));
   const parsed = parseWithUnits(request, submitRequest);
   if (!parsed.success) throw badArgument(`${label}: ${formatIssues(parsed.error, submitRequest)}`);
   const dependencies = lists.read(dependsOn, label);
@@ -108,7 +122,7 @@ function readTask(
   return {
     ...(parsedSecrets.data.length > 0 && { secrets: parsedSecrets.data }),
     name: parsed.data.name,
-    request: request as unknown as JobTask['request'],
+    request: { ...request, ...sourceFields } as unknown as JobTask['request'],
     dependsOn: dependencies,
   };
 }

@@ -3,6 +3,7 @@ import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { needsMpiGuard } from '#protocol/tasks/spec/mpi.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { getLocalDirectory } from '../../sources/fields.ts';
 
 /** Linkers put the names of the needed libraries before the code. */
 const HEAD_BYTES = 4 << 20;
@@ -17,7 +18,8 @@ export function withMpiDefault<Request extends Partial<SubmitInput>>(request: Re
 
 /** False if this host lacks the program. */
 export function isMpiProgram(request: Partial<SubmitInput>): boolean {
-  const { argv, command = '', cwd = '', image, env, sealedEnv } = request;
+  const { argv, command = '', image, env, sealedEnv } = request;
+  const cwd = getLocalDirectory(request) ?? '';
   if (image !== undefined) return false;
   const program = argv?.[0] ?? command.trim().split(/\s/)[0]!;
   const path = program.includes('/') ? '' : (env?.PATH ?? sealedEnv?.PATH ?? '');

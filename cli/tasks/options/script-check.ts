@@ -1,6 +1,7 @@
 /** Finds the invisible bytes for which a script fails as if it, or its interpreter, did not exist. */
 import { resolve } from 'node:path';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { getLocalDirectory } from '../../sources/fields.ts';
 import { readHead } from './mpi-options.ts';
 
 const HEAD_BYTES = 1024;
@@ -17,7 +18,8 @@ export function findScriptDefect(head: string): string | undefined {
 
 /** Checks the local script that the request runs, directly or with a shell. */
 export function explainScript(request: Partial<SubmitInput>): string | undefined {
-  const { argv, command = '', cwd, files = [] } = request;
+  const { argv, command = '', files = [] } = request;
+  const cwd = getLocalDirectory(request);
   const [program = '', operand = ''] = argv ?? command.trim().split(/[\s;&|<>]+/);
   const hasShell = SHELL.test(program);
   if (!hasShell && !program.includes('/')) return undefined;

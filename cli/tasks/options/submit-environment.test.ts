@@ -94,7 +94,7 @@ test('included files keep their relative paths, and the task starts in its sandb
 describe('invalid files are rejected', () => {
   test.each([
     ['none.txt', /none\.txt: there is no such file/],
-    ['.', /is a directory; list its files/],
+    ['.', /is a directory; send it as a source/],
   ])('%s', (path, message) => {
     expect(() => submitEnvironment({ include: [path] })).toThrow(message);
   });

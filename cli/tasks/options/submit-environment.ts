@@ -111,7 +111,9 @@ export function createSubmitEnvironment(
       // A task with URIs starts in its sandbox, where they are fetched to, unless --cwd is set.
       const staysInSandbox = request.uris?.length && typeof options.cwd !== 'string';
       const placed =
-        staysInSandbox || hasOwnDirectory ? complete : { ...getDirectoryFields(), ...complete };
+        staysInSandbox || hasOwnDirectory || hasSource(request)
+          ? { ...getSourceDirectoryField(request, options), ...complete }
+          : { ...getDirectoryFields(), ...complete };
       // Only a warning, because an earlier task may replace the script.
       const defect = explainScript(placed);
       if (defect !== undefined) platform.stderr.write(`mesozoo: warning: ${defect}\n`);
@@ -119,6 +121,20 @@ export function createSubmitEnvironment(
     },
     cleanUp: () => marker?.remove(),
   };
+}
+
+function hasSource({ source, sourceOf }: Partial<SubmitInput>): boolean {
+  return (source ?? sourceOf) !== undefined;
+}
+
+/** With a source, `--cwd` names a directory of the copy. Throws BAD_ARGUMENT. */
+function getSourceDirectoryField(request: Partial<SubmitInput>, { cwd }: SubmitEnvironmentOptions) {
+  if (!hasSource(request) || cwd === undefined) return {};
+  if (cwd !== false && !/^(\/|\.\.(\/|$))/.test(normalize(cwd))) return { cwd: normalize(cwd) };
+  throw new MesozooError(
+    'BAD_ARGUMENT',
+    `${cwd === false ? '--no-cwd' : `--cwd ${cwd}`}: a task with a source starts in its copy: give a relative path inside it, or none`,
+  );
 }
 
 export function getWorkingDirectory(process: NodeJS.Process): WorkingDirectory {
@@ -288,14 +304,15 @@ function readFileContent(source: string, label: string): Omit<File, 'path'> {
     new MesozooError('BAD_ARGUMENT', `${label}: ${reason}`, { cause });
   const found = statSync(source, { throwIfNoEntry: false });
   if (found === undefined) throw invalid('there is no such file');
-  if (found.isDirectory()) throw invalid('this is a directory; list its files instead');
+  if (found.isDirectory())
+    throw invalid('this is a directory; send it as a source, as with --source');
   if (found.size > limits.submissionBytes)
     throw invalid(
-      `the file is ${formatKibibytes(found.size)}, but the limit is ${formatKibibytes(limits.submissionBytes)}`,
+      `the file is ${formatKibibytes(found.size)}, but the limit is ${formatKibibytes(limits.submissionBytes)}; send its directory as a source, as with --source`,
     );
   let bytes: Buffer;
   try {
-    const remedy = 'put it on a shared file system';
+    const remedy = 'send it in a source';
     bytes = readInputSync(source, { bytesMax: limits.submissionBytes, remedy });
   } catch (cause) {
     throw invalid((cause as Error).message, cause);
@@ -323,7 +340,7 @@ function checkSize(request: Partial<SubmitInput>): void {
   if (bytes > limits.submissionBytes)
     throw new MesozooError(
       'BAD_ARGUMENT',
-      `the task with its environment and files is ${formatKibibytes(bytes)}, but the limit is ${formatKibibytes(limits.submissionBytes)}; put large files on a shared file system, or export fewer variables with --export`,
+      `the task with its environment and files is ${formatKibibytes(bytes)}, but the limit is ${formatKibibytes(limits.submissionBytes)}; send large files with --source, or export fewer variables with --export`,
     );
 }
 

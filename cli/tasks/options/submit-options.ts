@@ -18,6 +18,7 @@ import { addFileOptions } from './file-options.ts';
 import { addLimitOptions } from './limit-options.ts';
 import { collectResources, parseGpus, parsePlacement } from './placement-arguments.ts';
 import { addRetryOptions } from './retry-options.ts';
+import { addGetOption, addSourceOptions } from './source-options.ts';
 import { addHostOptions, addWaitOptions } from './start-options.ts';
 import { addStopOptions } from './stop-options.ts';
 
@@ -27,7 +28,10 @@ export function addSubmitOptions(command: Command, deps: CommandDeps): Command {
     .option('-f, --file <job>', 'submit the tasks of a YAML or JSON job file')
     .option('-d, --detach', 'print the task number and do not wait')
     .option('--pty', 'run in a terminal connected to this one, for bash, python or top')
-    .option('--dry-run', 'only show where the task would run, or why it would wait')
+    .option(
+      '--dry-run',
+      'only show where the task would run or why it would wait, and list --source',
+    )
     .option('-n, --name <name>', 'task name (default: the program or script name)')
     .option('-u, --user <name>', 'Unix account to run as')
     .option('-k, --key <key>', 'idempotency key: submitting it again returns the same task')
@@ -74,6 +78,8 @@ export function addSubmitOptions(command: Command, deps: CommandDeps): Command {
       'kill the other elements when more than this many have failed',
       parseInteger,
     )
+    .optionsGroup('Sending a directory:');
+  addGetOption(addSourceOptions(command))
     .optionsGroup('Environment and directory:')
     .option(
       '--env <NAME=VALUE>',
@@ -89,7 +95,10 @@ export function addSubmitOptions(command: Command, deps: CommandDeps): Command {
       'pass NAME from your environment, NAME=@FILE, or NAME=secret:SECRET from "mesozoo secret"; no znode, listing or log has the value (repeatable)',
       (word: string, before: readonly string[] = []) => [...before, word],
     )
-    .option('--cwd <dir>', 'working directory, used as is on any agent (default: the current one)')
+    .option(
+      '--cwd <dir>',
+      'working directory, used as is on any agent, or within --source (default: the current one)',
+    )
     .option('--no-cwd', 'start in an empty directory, on any agent')
     .option('--include <file...>', 'small files to send along with the task');
   addContainerOptions(command.optionsGroup('Containers:'));
