@@ -31,6 +31,7 @@ import { type HostUsage, wrapHostUsage } from '../ports/host-usage.ts';
 import { wrapHttpClient } from '../ports/http-client.ts';
 import type { PipeHandlers, Processes } from '../ports/processes.ts';
 import { type ServiceProxy, wrapServiceProxy } from '../ports/service-proxy.ts';
+import { type SourceStore, wrapSourceStore } from '../ports/source-store.ts';
 import { type TaskFiles, wrapTaskFiles } from '../ports/task-files.ts';
 import { type VolumeDirectories, wrapVolumeDirectories } from '../ports/volume-directories.ts';
 
@@ -44,6 +45,7 @@ export interface HostOptions {
 export interface HostedPorts extends Ports {
   readonly storage?: Storage;
   readonly history?: HistoryStore;
+  readonly sourceStore?: SourceStore;
   readonly processes?: Processes;
   readonly files?: TaskFiles;
   readonly volumes?: VolumeDirectories;
@@ -156,6 +158,9 @@ export class Host<P extends HostedPorts> {
         hostUsage: wrapHostUsage(ports.hostUsage, (call) => this.input(call)),
       }),
       ...(ports.history && { history: this.wrapHistory(ports.history) }),
+      ...(ports.sourceStore && {
+        sourceStore: wrapSourceStore(ports.sourceStore, (call) => this.input(call)),
+      }),
       ...(ports.volumes && {
         volumes: wrapVolumeDirectories(ports.volumes, (call) => this.input(call)),
       }),

@@ -37,6 +37,8 @@ import { openTrustedClock } from '#runtime/storage/clock-file.ts';
 import { lockDirectory } from '#runtime/storage/directory-lock.ts';
 import { openFileStorage } from '#runtime/storage/files.ts';
 import { SqliteHistory } from '#runtime/storage/history/store.ts';
+import { SOURCES_DIRECTORY } from '#runtime/storage/sources/pack-directory.ts';
+import { DiskSourceStore } from '#runtime/storage/sources/store.ts';
 import { withWebUi } from '#web/server/middleware.ts';
 import { bundledTasks } from '../framework/tasks/bundled-tasks.ts';
 import { ClusterFilter } from '../shared/cluster-filter.ts';
@@ -65,6 +67,10 @@ void runProcess({
     if (history === undefined) log.warn('history is kept in memory only: give --history DIR');
     const connected = await connectRole('master', config.id, config, log);
     const digest = toSystemDigest(secret);
+    const sourceStore =
+      directory === undefined
+        ? undefined
+        : new DiskSourceStore(join(directory, SOURCES_DIRECTORY), digest);
     const identity = { name: config.id, clusterId: config.clusterId, digest };
     const filter = new ClusterFilter({ clock: systemClock, log }, identity);
     const transport = filter.wrap(connected.transport);
@@ -105,6 +111,7 @@ void runProcess({
         trustedClock: trusted?.clock,
         ...(history && { history }),
         ...(storage && { storage }),
+        ...(sourceStore && { sourceStore }),
       },
       claim: { subject: createSubjects(config.cluster).masterClaim(config.id), transport },
       create(ports) {
@@ -180,6 +187,7 @@ void runProcess({
           connected.drain(),
           history?.close(),
           storage?.close(),
+          sourceStore?.close(),
           trusted?.close(),
         ]);
         unlock?.();

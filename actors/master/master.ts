@@ -16,6 +16,7 @@ import { systemAcl } from '../client/system-acl.ts';
 import { Lifecycle } from '../core/lifecycle.ts';
 import { msUntilAlignedTick, SLOW_COALESCING_PERIOD_MS } from '../core/timer-coalescing.ts';
 import type { Actor, Http, Ports, Storage } from '../ports/actor.ts';
+import type { SourceStore } from '../ports/source-store.ts';
 import type { MetricFamily } from '../shared/prometheus.ts';
 import { QuorumAlert } from './alerts/quorum-alert.ts';
 import { MasterHttpServer } from './api/http/server.ts';
@@ -28,6 +29,7 @@ import { PauseBudget } from './leadership/pause-budget.ts';
 import { awaitOtherCandidate, awaitSystemTree } from './leadership/system-tree.ts';
 import { WarmStandby } from './leadership/warm-standby.ts';
 import { masterFamilies } from './metrics/prometheus.ts';
+import { SourceReplica } from './sources/replica.ts';
 import { SubmissionListener } from './submissions/listener.ts';
 
 export type { MasterOptions } from './config/options.ts';
@@ -35,13 +37,18 @@ export type { MasterOptions } from './config/options.ts';
 /** During shutdown, the interval between checks for requests in flight. */
 const SHUTDOWN_POLL_MS = 10;
 
-export type MasterPorts = Ports & { readonly http?: Http; readonly storage?: Storage };
+export type MasterPorts = Ports & {
+  readonly http?: Http;
+  readonly storage?: Storage;
+  readonly sourceStore?: SourceStore;
+};
 
 export class MasterActor implements Actor, LeadershipOwner {
   private readonly ports: MasterPorts;
   private readonly options: MasterOptions;
   private readonly client: SessionClient;
   private readonly secrets: SecretReplica;
+  private readonly sources: SourceReplica;
   private readonly submissions: SubmissionListener;
   private readonly quorumAlert: QuorumAlert;
   private readonly tickMs: number;
@@ -82,6 +89,7 @@ export class MasterActor implements Actor, LeadershipOwner {
       isExtensible: true,
       inspectionId: masterId,
     });
+    this.sources = new SourceReplica(this.ports, this.client, options);
     this.submissions = new SubmissionListener(this.ports, options, this.client);
     this.quorumAlert = new QuorumAlert(this.ports, this.client, options);
     this.client.onState((state) => {
@@ -92,6 +100,7 @@ export class MasterActor implements Actor, LeadershipOwner {
 
   start(): void {
     this.secrets.start();
+    this.sources.start();
     this.quorumAlert.start();
     this.lifecycle = new Lifecycle(
       masterMachine.provide({
@@ -252,6 +261,7 @@ export class MasterActor implements Actor, LeadershipOwner {
     this.candidacy += 1;
     this.warmStandby?.stop();
     this.submissions.endSession();
+    this.sources.reconciler.endSession();
     this.httpServer?.forgetLeader();
     if (this.client.state !== 'closed' && this.client.state !== 'expired') this.client.close();
   }
@@ -295,6 +305,7 @@ export class MasterActor implements Actor, LeadershipOwner {
       this.httpServer?.followLeader(this.client);
       this.submissions.beginSession();
       this.quorumAlert.beginSession();
+      this.sources.reconciler.beginSession();
       this.warmStandby = new WarmStandby(this.ports, this.client, this.options);
       awaitOtherCandidate(
         this.client,
@@ -330,6 +341,7 @@ export class MasterActor implements Actor, LeadershipOwner {
       client: this.client,
       candidate: this.allocation!,
       secrets: this.secrets,
+      sources: this.sources,
       listener: this.submissions,
       ...this.warmStandby!.stop(),
       master: this,

@@ -27,6 +27,7 @@ export const problemCodes = {
   INGRESS_FAILING: 'Caddy cannot serve on an ingress host, or an own certificate is unusable.',
   CERTIFICATE_MISSING: 'An ingress host has no certificate for a domain.',
   SECRET_OUTDATED: 'A failed deployment has left a service with the earlier value of a secret.',
+  SOURCE_MISSING: 'No running master has a source that a task, schedule or service needs.',
   VOLUME_LOST: 'A service has lost a volume, and waits for its owner.',
   VOLUME_STRANDED: 'A volume is on an agent that no host runs any more, as after a restore.',
   VOLUME_FILLING: 'A volume is at least 80 % full.',

@@ -22,6 +22,8 @@ export const formatVersions = {
   /** An agent's identity file, which also stands for its checkpoint and its wrappers' records. */
   agentFiles: 2,
   backup: 1,
+  /** A master's files with the objects of sources, which masters also send to each other. */
+  sourcePack: 1,
   /** Messages between coords. */
   coordProtocol: 2,
   /** Replication of the history and of task secrets between masters, and the secrets' files. */

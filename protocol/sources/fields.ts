@@ -1,5 +1,6 @@
 /** The fields by which tasks, services and launches refer to a source (docs/design/sources.md). */
 import { z } from 'zod';
+import { MesozooError } from '../core/errors.ts';
 import { limits } from '../core/limits.ts';
 import { hashPattern } from './objects.ts';
 
@@ -71,6 +72,13 @@ export const launchSource = z.object({
   grant: z.string().max(64).optional(),
 });
 export type LaunchSource = z.output<typeof launchSource>;
+
+export function createSourcesGateError(): MesozooError {
+  return new MesozooError(
+    'NOT_FINALIZED',
+    'sources need the cluster version 1.6: an operator can run "mesozoo upgrade finalize"',
+  );
+}
 
 interface SourceSettings {
   readonly source?: string | undefined;

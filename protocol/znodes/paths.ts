@@ -55,6 +55,8 @@ export const treePaths = {
   history: '/mesozoo/history',
   /** When tasks were last in use. Created on first use. */
   uses: '/mesozoo/uses',
+  /** One child for each committed source, which only the system can list. Created on first use. */
+  sources: '/mesozoo/sources',
   /** Which leader has numbered which ends of tasks. Created on first use. */
   endTerms: '/mesozoo/end-terms',
   /** Receipts of the latest task requests. Created when the cluster first has a standby master. */

@@ -9,6 +9,7 @@ export const programSources = {
   master: 'actors/master/main.ts',
   agent: 'actors/agent/main.ts',
   'history-writer': 'runtime/storage/history/writer.ts',
+  'source-store': 'runtime/storage/sources/thread.ts',
   fetcher: 'runtime/agent/fetcher/worker-main.ts',
   'file-reader': 'runtime/agent/file-readers/reader-main.ts',
   ingress: 'runtime/ingress/main.ts',

@@ -20,7 +20,7 @@ describe('the table of entrances', () => {
     may: (right, role) =>
       name === 'oli' || (name === 'ada' && right === 'submit' && role !== 'closed'),
   });
-  const refuse = (code: 'NOT_ALLOWED' | 'NO_VOLUME' | 'NO_SECRET') => {
+  const refuse = (code: 'NOT_ALLOWED' | 'NO_VOLUME' | 'NO_SECRET' | 'NO_SOURCE') => {
     throw new MesozooError(code, 'refused');
   };
   const deps = {
@@ -31,6 +31,8 @@ describe('the table of entrances', () => {
       role === 'timed' ? { defaultSeconds: 10, longest: { role, seconds: 20 } } : {},
     getDefaultMemory: (role: string) => (role === 'sized' ? 100 : undefined),
     checkVolumes: () => refuse('NO_VOLUME'),
+    isEnabled: () => true,
+    sources: { require: () => refuse('NO_SOURCE') },
     launches: { dryRun: () => ({ never: true, summary: 'too large' }) },
     serviceHost: { maySubmit: (user: string) => user === 'ada', isImageAllowed: () => false },
   } as unknown as BundledDeps;
@@ -54,6 +56,7 @@ describe('the table of entrances', () => {
     defaultMemory: { fields: { queue: 'sized' } },
     volumes: { fields: { volumes: [{ name: 'data' }] } },
     secrets: { fields: { namedSecrets: [{ name: 'token', env: 'TOKEN' }] } },
+    source: { fields: { source: '0'.repeat(64) } },
     gangSize: { fields: { gang: { ranks: 2 } } },
   };
 
@@ -75,15 +78,15 @@ describe('the table of entrances', () => {
   const limits = 'longestTime defaultTime defaultMemory';
   const skipped: Record<Entrance, string> = {
     submit: '',
-    plan: 'gangSize',
-    repeat: `usableRole ${limits} volumes secrets gangSize`,
+    plan: 'source gangSize',
+    repeat: `usableRole ${limits} volumes secrets source gangSize`,
     retry: '',
     reopen: '',
     requeue: `${live} usableRole longestTime defaultMemory volumes gangSize`,
     change: `${live} ${limits} volumes gangSize`,
     schedule: 'volumes gangSize',
     scheduledRun: 'callerPermission usableRole volumes gangSize',
-    service: `${limits} volumes gangSize`,
+    service: `${limits} volumes source gangSize`,
     serviceTask: `callerPermission usableRole ${limits} volumes gangSize`,
     notification:
       'ownerPermission activeOwner callerPermission usableRole priority noSender longestTime',

@@ -25,6 +25,7 @@ import type { AclEntry } from '#protocol/znodes/operations.ts';
 import type { multiOperation } from '#protocol/znodes/znode-api.ts';
 import type { CommitSlicer } from '../../core/commit-slicer.ts';
 import type { Ports } from '../../ports/actor.ts';
+import type { SourceName } from '../../ports/source-store.ts';
 import type { Caller } from '../../shared/auth/caller.ts';
 import type { RecordCipher } from '../../shared/auth/record-cipher.ts';
 import type { Seal } from '../../shared/auth/seal.ts';
@@ -125,6 +126,24 @@ export interface SecretsInUse {
   readonly keptMs: number;
 }
 
+/** The sources that users have committed. */
+export interface SourceCatalog {
+  /** Restarts the source's age. Throws NO_SOURCE, also for a source of another owner. */
+  require(source: SourceName): void;
+  /** Call once after recovery. Starts the expiry of the sources that are no longer in use. */
+  watchUse(inUse: SourcesInUse): void;
+}
+
+export interface SourcesInUse {
+  /**
+   * Lists the sources of live tasks, schedules and kept versions, with repetitions. `withEnded`
+   * adds those of the ended tasks that still have znodes, and visits all tasks.
+   */
+  list(withEnded: boolean): Iterable<SourceName>;
+  /** How long a task can be rerun after its znodes were removed. */
+  readonly keptMs: number;
+}
+
 export interface BundledDeps {
   /** These and `client` stop working when the leadership ends (leadership-scope.ts). */
   readonly ports: Ports;
@@ -166,6 +185,7 @@ export interface BundledDeps {
   /** Encrypts the variables in stored records. */
   readonly cipher: RecordCipher;
   readonly secrets: SecretStorage;
+  readonly sources: SourceCatalog;
   readonly directories: DirectorySearch;
   readonly serviceHost: ServiceHost;
   /** Throws NO_VOLUME, or BAD_REQUEST if the volumes are not all on one agent. */

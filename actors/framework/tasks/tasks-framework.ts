@@ -20,8 +20,10 @@ import {
 } from '../../client/system/bundled-framework.ts';
 import type { LaunchRecovery } from '../../client/system/launch-host.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
+import type { SourceName } from '../../ports/source-store.ts';
 import { toHolder } from '../../shared/auth/shared-limit.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
+import { listLiveVersions } from '../services/model/records.ts';
 import {
   findServiceSecretOwners,
   listDeliveries,
@@ -69,10 +71,11 @@ import { TaskRecovery } from './recovery.ts';
 import { SearchService } from './search/search-service.ts';
 import { ArchivedTasks } from './store/archived-tasks.ts';
 import { TaskEncryption } from './store/task-encryption.ts';
-import { type Orphan, TaskStore } from './store/task-store.ts';
+import { findTask, type Orphan, TaskStore } from './store/task-store.ts';
 import { Admission } from './submit/admission.ts';
 import { TaskDirectories } from './submit/directories.ts';
 import type { Entrance } from './submit/entrances.ts';
+import type { SourceLookup } from './submit/sources.ts';
 import { submitTask } from './submit/submit.ts';
 
 export class TasksFramework implements BundledFramework, TaskComponents, TaskObserver {
@@ -225,6 +228,24 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     };
   }
 
+  readonly lookUpSource: SourceLookup = (reference) => {
+    if ('task' in reference) return findTask(this.taskStore, this.resolveTaskId(reference.task));
+    const service = this.services.store.get(reference.service);
+    return { owner: service.owner, request: listLiveVersions(service)[0]!.request };
+  };
+
+  private *listSources(withEnded: boolean): Generator<SourceName> {
+    yield* this.taskStore.liveLimit.sources.values();
+    for (const { owner, request } of withEnded ? this.taskStore.ended() : [])
+      if (request.source !== undefined) yield { owner, id: request.source };
+    for (const schedule of this.schedules.store.byName.values())
+      for (const { request } of listScheduledTasks(schedule.definition))
+        if (request.source !== undefined) yield { owner: getOwner(schedule), id: request.source };
+    for (const { owner, volatile } of this.services.store.services.values())
+      for (const { request } of volatile.versions.values())
+        if (request.source !== undefined) yield { owner, id: request.source };
+  }
+
   private findNeededImages(names: readonly string[]): readonly string[] {
     // A new leader has not seen all of its tasks yet.
     if (this.isCatchingUp()) return names;
@@ -310,6 +331,10 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       listIds: () => new Set(this.findSecretOwners(taskStore.all()).keys()),
       findOwners: () => this.findSecretOwners([]),
       hasLiveTask: (id) => taskStore.liveLimit.secretSets.has(id),
+    });
+    this.deps.sources.watchUse({
+      keptMs: this.historyMs,
+      list: (withEnded) => this.listSources(withEnded),
     });
     this.deps.ports.log.info('tasks recovered', {
       tasks: taskStore.size,

@@ -71,4 +71,5 @@ export function tickKernel(kernel: Kernel): void {
   kernel.backfillStore.tick();
   kernel.usageStore.tick();
   kernel.alerts.tick();
+  kernel.sources.catalog.tick();
 }

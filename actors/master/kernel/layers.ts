@@ -75,6 +75,8 @@ import { StartForecast } from '../scheduling/forecast/start-forecast.ts';
 import type { Ledger } from '../scheduling/ledger/ledger.ts';
 import { LendingPass } from '../scheduling/lending/lending-pass.ts';
 import { policies } from '../scheduling/policies/policies.ts';
+import type { SourceReplica } from '../sources/replica.ts';
+import { SourceManager } from '../sources/source-manager.ts';
 import { AgentMessenger } from '../state/agent-messenger.ts';
 import { AgentRegistry } from '../state/agent-registry.ts';
 import { ClusterVersionStore } from '../state/cluster-version.ts';
@@ -106,6 +108,7 @@ export interface KernelDeps {
   readonly client: CoordClient;
   readonly candidate: AcquiredLock;
   readonly secrets: SecretReplica;
+  readonly sources: SourceReplica;
   /** Filled by the warm standby and by recovery. */
   readonly recoveredLaunches: { readonly ledger: Ledger; readonly launches: LaunchStore };
 }
@@ -167,6 +170,16 @@ export function createBaseLayer(deps: KernelDeps) {
       seal,
       copy: deps.secrets,
       getHolder,
+    }),
+    sources: new SourceManager({
+      clock,
+      trustedClock,
+      client,
+      log,
+      seal,
+      replica: deps.sources,
+      getHolder,
+      afterCommit: (effect) => writes.afterCommit(effect),
     }),
   };
 }

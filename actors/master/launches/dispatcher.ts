@@ -20,6 +20,7 @@ import {
   toAmendMessage,
 } from '../model/launch.ts';
 import type { WriteBatcher } from '../persistence/write-batcher.ts';
+import type { SourceManager } from '../sources/source-manager.ts';
 import type { AgentMessenger } from '../state/agent-messenger.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 import type { LaunchStore } from '../state/launch-store.ts';
@@ -37,6 +38,7 @@ export interface LaunchDispatcherDeps {
   readonly volumes: VolumeManager;
   readonly users: UserStore;
   readonly secrets: SecretManager;
+  readonly sources: SourceManager;
   readonly executor: ExecutorName;
 }
 
@@ -114,9 +116,9 @@ export class LaunchDispatcher {
     // started if another host rejects its rank. `resend` sends it later.
     if (!this.canSendTo(agentId) || launchOwner.awaitsOtherRanks?.(launch)) return;
     launch.dispatchedAtMs = this.deps.clock.monotonicMs();
-    const { messenger, executor, secrets } = this.deps;
+    const { messenger, executor, secrets, sources } = this.deps;
     const info = launch.framework.isBundled
-      ? secrets.withValues(launch.info, attemptId)
+      ? secrets.withValues(sources.withGrant(launch.info, agentId), attemptId)
       : launch.info;
     // The secrets are not available yet; the launch is retried like a lost message.
     if (info === undefined) return;

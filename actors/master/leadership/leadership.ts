@@ -126,6 +126,7 @@ export class Leadership implements ServingLeadership {
       seal,
       cipher,
       secrets: this.kernel.secrets,
+      sources: this.kernel.sources.catalog,
       checkVolumes: (named, owner) => volumes.check(named, owner),
       getDefaultMemory: (role) => this.kernel.ledger.roles.getDefaultMemory(role),
       getTimeLimits: (role) => this.kernel.ledger.roles.getTimeLimits(role),
@@ -183,6 +184,7 @@ export class Leadership implements ServingLeadership {
         this.kernel.suspects,
         this.kernel.alerts,
         this.kernel.backfillStore,
+        this.kernel.sources.catalog,
         // After the operators, whose half-life applies to the stored usage.
         this.kernel.usageStore,
         users,
@@ -248,6 +250,7 @@ export class Leadership implements ServingLeadership {
   end(): void {
     this.scope.end();
     this.kernel.secrets.end();
+    this.kernel.sources.end();
     this.natsApi.end();
     this.submissions.end();
   }
@@ -314,6 +317,7 @@ export class Leadership implements ServingLeadership {
       kernel.backfillStore.takeChanges(this.acl),
       kernel.usageStore.takeChanges(this.acl),
       kernel.ledger.reservations.takeChanges(this.acl),
+      kernel.sources.catalog.takeChanges(this.acl),
       frameworks.records,
       launches.updates,
       this.bundled.takeChanges(),

@@ -116,7 +116,13 @@ function* listStalledWork(kernel: Kernel, tasks: BundledFramework): Generator<Pr
 /** Leaves out the tables of requests in progress, which empty themselves. */
 function* listFillingTables(kernel: Kernel, hostCount: number): Generator<Problem> {
   const { users, operators, maintenance } = kernel;
-  for (const shared of [kernel.frameworks, kernel.calls, kernel.secrets, kernel.volumes])
+  for (const shared of [
+    kernel.frameworks,
+    kernel.calls,
+    kernel.secrets,
+    kernel.sources,
+    kernel.volumes,
+  ])
     yield* shared.listProblems(users.getHolder);
   const tables = [
     ['users', users.count, limits.users, 'user rm'],

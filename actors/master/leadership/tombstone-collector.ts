@@ -62,6 +62,7 @@ export class TombstoneCollector {
     const { frameworks, ledger, users } = this.kernel;
     yield* users.listRemovedWithSharedAccount();
     yield* this.bundled.listOwners();
+    for (const [owner] of this.kernel.sources.catalog.counts.holdings()) yield owner;
     for (const { owner } of frameworks.all()) yield owner;
     for (const { owner } of ledger.reservations.allVolumes()) yield owner;
   }

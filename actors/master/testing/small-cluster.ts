@@ -20,6 +20,7 @@ import { decodeTaskNode } from '../../framework/tasks/model/task-codec.ts';
 import type { Storage } from '../../ports/actor.ts';
 import type { HistoryStore } from '../../ports/history-store.ts';
 import type { HttpClient } from '../../ports/http-client.ts';
+import type { SourceStore } from '../../ports/source-store.ts';
 import { FakeRegistry } from '../../testing/fake-engine.ts';
 import { type VirtualTransport, VirtualWorld } from '../../testing/virtual-world.ts';
 import type { MasterOptions } from '../config/options.ts';
@@ -31,6 +32,7 @@ const subjects = createSubjects('mz');
 interface OptionalPorts {
   readonly history: HistoryStore;
   readonly storage: Storage;
+  readonly sourceStore: SourceStore;
   readonly httpClient: HttpClient;
 }
 
@@ -75,11 +77,12 @@ export class SmallCluster {
       historyLimits,
       history,
       storage,
+      sourceStore,
       httpClient,
       ...options
     }: Partial<MasterOptions & TasksOptions & OptionalPorts> = {},
   ): RunningMaster {
-    const ports = { ...this.world.ports(id), history, storage, httpClient };
+    const ports = { ...this.world.ports(id), history, storage, sourceStore, httpClient };
     const host = new Host(ports, {
       name: id,
       defer: (run) => void this.world.clock.after(0, run),

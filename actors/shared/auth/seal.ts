@@ -206,6 +206,16 @@ export class Seal {
     return opened && Buffer.from(opened.packed).toString();
   }
 
+  /** Encrypts without compressing. */
+  sealBytes(bytes: Uint8Array, random: Random): Uint8Array {
+    return this.encryptBytes(random.bytes(NONCE_BYTES), bytes);
+  }
+
+  /** Returns undefined if the bytes were not sealed with this secret, or have changed since. */
+  unsealBytes(sealed: Uint8Array): Uint8Array | undefined {
+    return this.decryptBytes(sealed)?.packed;
+  }
+
   private unpack(sealed: string): TaskPayload | undefined {
     const packed = this.decrypt(sealed)?.packed;
     if (packed === undefined) return undefined;
@@ -218,13 +228,20 @@ export class Seal {
   }
 
   private encrypt(nonce: Uint8Array, packed: Uint8Array): string {
+    return this.encryptBytes(nonce, packed).toString('base64');
+  }
+
+  private encryptBytes(nonce: Uint8Array, packed: Uint8Array): Buffer {
     const cipher = createCipheriv(CIPHER, this.getKey(PURPOSE), nonce);
     const text = cipher.update(packed);
-    return Buffer.concat([nonce, text, cipher.final(), cipher.getAuthTag()]).toString('base64');
+    return Buffer.concat([nonce, text, cipher.final(), cipher.getAuthTag()]);
   }
 
   private decrypt(sealed: string): { nonce: Uint8Array; packed: Uint8Array } | undefined {
-    const bytes = Buffer.from(sealed, 'base64');
+    return this.decryptBytes(Buffer.from(sealed, 'base64'));
+  }
+
+  private decryptBytes(bytes: Uint8Array): { nonce: Uint8Array; packed: Uint8Array } | undefined {
     if (bytes.length < NONCE_BYTES + TAG_BYTES) return undefined;
     const nonce = bytes.subarray(0, NONCE_BYTES);
     for (const secret of readKeyring(this.source).known.toReversed()) {

@@ -116,6 +116,12 @@ export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
   return { service, owner, task, definition, count };
 }
 
+/** A plan leaves this check out, because a dry run uploads nothing. Throws NO_SOURCE. */
+export function requireSource(deps: Deps, spec: ServiceSpec, caller: Caller): void {
+  if (spec.source !== undefined)
+    deps.sources.require({ owner: readSpec(deps, spec, caller).owner, id: spec.source });
+}
+
 export interface AdmissionOptions {
   /** Default: `apply`. */
   readonly cause?: Deployment['cause'];

@@ -23,6 +23,7 @@ import {
   getManaged,
   readSpec,
   requireDeployable,
+  requireSource,
 } from '../admission/checks.ts';
 import { planService } from '../admission/plan.ts';
 import { checkShares } from '../admission/shares.ts';
@@ -167,6 +168,7 @@ function sealAndApply(
 function apply(deps: HandlerDeps, spec: ServiceSpec, { payload }: TaskTemplate, caller: Caller) {
   const { owner, count, definition } = readSpec(deps, spec, caller);
   requireDeployable(deps, { ...definition, payload }, owner, count);
+  requireSource(deps, spec, caller);
   return deploy(deps, spec, payload, caller, chooseApplyNumber(deps, spec.application));
 }
 
@@ -179,6 +181,8 @@ function applyAll(
   caller: Caller,
 ) {
   application.requireDeployable(payloads);
+  for (const spec of application.specs)
+    forService(spec.name, () => requireSource(deps, spec, caller));
   const numbers = new Map(
     application.specs.map((spec) => [spec.application, chooseApplyNumber(deps, spec.application)]),
   );

@@ -97,6 +97,8 @@ export function submitFill(deps: Deps, qualifiedName: string, caller: Caller): s
     ...base,
     ...(container && { container: { ...container, parameters, entrypoint: undefined } }),
     volumes: [{ name, path: volume.path }],
+    // Unpacking needs no code, so a failing install must not prevent it.
+    ...(base.source !== undefined && { source: undefined, install: undefined, cwd: undefined }),
     stdin: 'stream' as const,
   };
   return deps.tasks.submit({ request, payload: buildPayload(deps, definition) }, owner, false);

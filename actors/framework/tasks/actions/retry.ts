@@ -55,6 +55,7 @@ import {
 import { findTask, type TaskStore } from '../store/task-store.ts';
 import { createFixedSenderError } from '../submit/admission.ts';
 import type { Entrance } from '../submit/entrances.ts';
+import { replaceSource, type SourceChanges } from '../submit/sources.ts';
 import { actOnEach, type BulkRequest, type Target } from './bulk.ts';
 import { refuseForService } from './kill.ts';
 import { inheritPriority } from './priority.ts';
@@ -74,7 +75,7 @@ export interface RetryDeps {
   readonly refuse: (error: MesozooError) => void;
 }
 
-interface RetryOptions {
+interface RetryOptions extends SourceChanges {
   readonly elements?: string | undefined;
   readonly changes?: TaskChanges | undefined;
   readonly idempotencyKey?: string | undefined;
@@ -173,7 +174,7 @@ export function retryEach(
   respond: (reply: TaskReplies['bulk']) => void,
 ): void {
   const { taskStore, caller } = deps;
-  const { idempotencyKey, changes, dryRun } = request;
+  const { idempotencyKey, changes, dryRun, source, install } = request;
   const targets = matches.filter(({ task }) => !isCreatedBy(task, request));
   const countsElements = (request.search ?? request.array) !== undefined;
   let alreadyRetried = 0;
@@ -213,7 +214,12 @@ export function retryEach(
     (payloads) =>
       run(
         ({ task, elements, retried }) =>
-          resubmit(deps, task, { elements, retried, idempotencyKey, changes }, payloads).taskId,
+          resubmit(
+            deps,
+            task,
+            { elements, retried, idempotencyKey, changes, source, install },
+            payloads,
+          ).taskId,
       ),
   );
 }
@@ -338,7 +344,8 @@ function resubmit(
     idempotencyKey: buildRetryKey(task, number),
   };
   if (isSender(request)) {
-    if (options.changes !== undefined) throw createFixedSenderError(request);
+    if ((options.changes ?? options.source ?? options.install) !== undefined)
+      throw createFixedSenderError(request);
     // A sender always gets today's script and limits, whatever was stored.
     return submit('notificationRetry', {
       owner: task.owner,
@@ -349,7 +356,7 @@ function resubmit(
   const { priority, priorityMax } = inheritPriority(caller, task, changes);
   requireKnownDependencies(taskStore, task, array && getArrayIndices(array));
   const beginAtMs = requireArrayDependencies(taskStore, task, clock.wallMs());
-  return submit('retry', {
+  const submission: Submission = {
     owner: task.owner,
     priorityMax,
     request: applyChanges(
@@ -370,7 +377,8 @@ function resubmit(
     trace: getSubmittedTask(task).trace,
     directoryAgents: getSubmittedTask(task).directoryAgents,
     directoryMarker: getSubmittedTask(task).directoryMarker,
-  });
+  };
+  return submit('retry', replaceSource(submission, options, caller));
 }
 
 /**

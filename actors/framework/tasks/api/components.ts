@@ -16,8 +16,10 @@ import type { SearchService } from '../search/search-service.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import type { Admission } from '../submit/admission.ts';
 import type { TaskDirectories } from '../submit/directories.ts';
+import type { SourceLookup } from '../submit/sources.ts';
 
 export interface TaskComponents {
+  readonly lookUpSource: SourceLookup;
   readonly deps: BundledDeps;
   readonly taskStore: TaskStore;
   readonly admission: Admission;

@@ -10,6 +10,7 @@ import { requireDirectoryFound } from '../submit/directories.ts';
 import { quotePlaceholders } from '../submit/placeholders.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { validateJobSize, validateSize } from '../submit/size.ts';
+import { resolveSourceOf } from '../submit/sources.ts';
 import type { TaskComponents } from './components.ts';
 
 export function createCronHandlers({
@@ -17,6 +18,7 @@ export function createCronHandlers({
   directories,
   deps,
   admission,
+  lookUpSource,
 }: TaskComponents): EndpointHandlers<EndpointsIn<'cron'>> {
   return {
     'cron.add': {
@@ -24,7 +26,11 @@ export function createCronHandlers({
         const owner = caller.name;
         const job = listJobTasks(request).map((one) => ({
           ...one,
-          task: quotePlaceholders(one.task),
+          // A schedule keeps the source of this moment, so another one is another schedule.
+          task: {
+            ...resolveSourceOf({ request: quotePlaceholders(one.task), owner }, lookUpSource),
+            sourceOf: undefined,
+          },
         }));
         for (const { task } of job) {
           checkUnreplacedBraces(task);

@@ -55,6 +55,7 @@ import type { Entrance } from '../submit/entrances.ts';
 import { quotePlaceholders } from '../submit/placeholders.ts';
 import { needsMarker, planTask } from '../submit/plan.ts';
 import { sealRequest } from '../submit/secrets.ts';
+import { resolveSourceOf } from '../submit/sources.ts';
 import { submitTask, validateRepeat } from '../submit/submit.ts';
 import type { TaskComponents } from './components.ts';
 import { publishRejection } from './rejections.ts';
@@ -150,13 +151,17 @@ export function createTaskHandlers(
     'task.submit': {
       handle: (body, { caller, trace, holdCause, respond, refuse }) => {
         const owner = caller.name;
-        const request = quotePlaceholders(body as TaskRequest);
-        const bracesWarning = checkUnreplacedBraces(request);
-        const { idempotencyKey: key } = request;
+        const written = quotePlaceholders(body as TaskRequest);
+        const bracesWarning = checkUnreplacedBraces(written);
+        const { idempotencyKey: key } = written;
         const isRepeat =
           key !== undefined &&
           (taskStore.get(deriveTaskId(key, owner)) ?? health.findKeyRecord(key, owner)) !==
             undefined;
+        // A repetition finds its task even if what `sourceOf` names is gone.
+        const request = isRepeat
+          ? written
+          : resolveSourceOf({ request: written, owner }, framework.lookUpSource);
         // A request that will be refused must not probe a directory or store secrets first.
         admission.admit(isRepeat ? 'repeat' : 'submit', { request, owner }, caller);
         rejectIfOverloaded();
@@ -346,7 +351,8 @@ export function createTaskHandlers(
     'task.plan': {
       handle: (body, { caller, respond, refuse }) => {
         const owner = caller.name;
-        const written = quotePlaceholders(body as TaskRequest);
+        const request = quotePlaceholders(body as TaskRequest);
+        const written = resolveSourceOf({ request, owner }, framework.lookUpSource);
         checkUnreplacedBraces(written);
         const defaults = admission.admit('plan', { request: written, owner }, caller);
         const submission = { request: applyChanges(written, defaults ?? {}), owner };

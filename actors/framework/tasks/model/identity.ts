@@ -95,6 +95,8 @@ function serializeComparable(request: TaskRequest): string {
     ...request,
     // The digests in the history include this value.
     timeoutWarning: request.timeoutWarning && { to: 'all', ...request.timeoutWarning },
+    // A deployment changes the source between two deliveries, and another instance may repeat one.
+    ...(request.sourceOf && { sourceOf: true, source: undefined, install: undefined }),
     umask: undefined,
     stdin: undefined,
     terminal: undefined,

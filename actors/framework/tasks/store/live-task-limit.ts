@@ -3,6 +3,7 @@
  * (docs/design/access.md#shares).
  */
 
+import type { SourceName } from '#actors/ports/source-store.ts';
 import { type Holder, OwnerCounts, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -27,6 +28,8 @@ export class LiveTaskLimit {
   /** The sets of secrets that live tasks use, by id. */
   readonly secretSets = new Map<string, { readonly owner: string; readonly tasks: number }>();
   readonly withNamedSecrets = new Set<Task>();
+  /** The number of live tasks that have each source, by its id and owner. */
+  readonly sources = new Map<string, SourceName & { readonly tasks: number }>();
   readonly counts = new OwnerCounts();
   private readonly dependencies = new DependencyCounts();
   private readonly getHolder: (owner: string) => Holder;
@@ -42,6 +45,7 @@ export class LiveTaskLimit {
     else if (request.namedSecrets !== undefined) this.withNamedSecrets.add(task);
     this.counts.add(owner, change * getWeight(array));
     this.dependencies.add(owner, request.dependsOn, change);
+    if (request.source !== undefined) this.countSource({ owner, id: request.source }, change);
     const id = payload?.secretsId;
     if (id === undefined) return;
     const tasks = (this.secretSets.get(id)?.tasks ?? 0) + change;
@@ -88,6 +92,13 @@ export class LiveTaskLimit {
       ...liveTaskLimit.listProblems('tasks', this.counts, this.getHolder),
       ...dependencyLimit.listProblems('dependencies', this.dependencies.usage, this.getHolder),
     ];
+  }
+
+  private countSource(source: SourceName, change: 1 | -1): void {
+    const key = source.id + source.owner;
+    const tasks = (this.sources.get(key)?.tasks ?? 0) + change;
+    if (tasks === 0) this.sources.delete(key);
+    else this.sources.set(key, { ...source, tasks });
   }
 }
 

@@ -17,6 +17,7 @@ import { requireWithinLongest } from '#protocol/cluster/role-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { createSourcesGateError } from '#protocol/sources/fields.ts';
 import { isSender } from '#protocol/tasks/notification-senders.ts';
 import { normalizeDependencies, type TaskRequest } from '#protocol/tasks/task-request.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
@@ -53,7 +54,8 @@ export class Admission {
    *
    * The owner's current permissions count, even if a schedule or a manager's retry triggers the
    * task. `caller` is whoever asks, by default the owner. Throws NOT_ALLOWED,
-   * BAD_REQUEST, NO_VOLUME, NO_SECRET, PAYLOAD_TOO_LARGE, GANG_TOO_LARGE or TOO_MANY_REQUESTS.
+   * BAD_REQUEST, NO_VOLUME, NO_SECRET, NO_SOURCE, NOT_FINALIZED, PAYLOAD_TOO_LARGE, GANG_TOO_LARGE
+   * or TOO_MANY_REQUESTS.
    */
   admit(entrance: Entrance, candidate: Candidate, caller?: Caller): RecordedChanges | undefined {
     const { deps } = this;
@@ -69,6 +71,10 @@ export class Admission {
       deps.checkVolumes(request.volumes, owner);
     if (applies('secrets') && request.namedSecrets !== undefined)
       this.requireSecrets(request, owner);
+    if (request.source !== undefined) {
+      if (!deps.isEnabled('sources')) throw createSourcesGateError();
+      if (applies('source')) deps.sources.require({ owner, id: request.source });
+    }
     const defaults = this.resolveDefaults(request, applies);
     if (applies('gangSize') && request.gang !== undefined) {
       // The directory is left out, because a host may lack it only for now.

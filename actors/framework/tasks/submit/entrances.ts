@@ -34,6 +34,8 @@ export type Check =
   | 'volumes'
   /** The task's named secrets exist, and belong to its owner. */
   | 'secrets'
+  /** The task's source is committed, and belongs to its owner. */
+  | 'source'
   /** A gang would fit on an idle cluster. */
   | 'gangSize';
 
@@ -54,6 +56,10 @@ const RUNS_UNTIL_STOPPED: Exemption = {
   from: ['longestTime', 'defaultTime', 'defaultMemory'],
   because:
     'instances run until they are stopped, with the resources of their version; the services give the time limit of the role to "beforeDeploy" and "service run"',
+};
+const MAY_BE_DRY_RUN: Exemption = {
+  from: ['source'],
+  because: 'a dry run uploads nothing; the services check the source when they store a version',
 };
 const ALREADY_LIVE: Exemption = {
   from: ['ownerPermission', 'activeOwner', 'image', 'priority', 'account', 'artifacts'],
@@ -76,7 +82,10 @@ export const entrances = {
   /** `mz.task.submit`: single tasks, arrays, jobs and Slurm's commands. */
   submit: [],
   /** The dry run of a submission. */
-  plan: [{ from: ['gangSize'], because: 'its reply says that the gang would never run' }],
+  plan: [
+    { from: ['gangSize'], because: 'its reply says that the gang would never run' },
+    MAY_BE_DRY_RUN,
+  ],
   /** A submission whose idempotency key has a task already. */
   repeat: [
     {
@@ -87,6 +96,7 @@ export const entrances = {
         'defaultMemory',
         'volumes',
         'secrets',
+        'source',
         'gangSize',
       ],
       because: 'it creates nothing, and must find its task whatever has changed since',
@@ -116,7 +126,7 @@ export const entrances = {
   schedule: [STARTS_LATER],
   scheduledRun: [NOBODY_ASKS, STARTS_LATER],
   /** `mz.service.apply`, `plan` and `run`, scaling up, and a rollback into another role. */
-  service: [RUNS_UNTIL_STOPPED, STARTS_LATER],
+  service: [RUNS_UNTIL_STOPPED, STARTS_LATER, MAY_BE_DRY_RUN],
   /** An instance, `beforeDeploy`, the task of `service run`, and a restart or rollback. */
   serviceTask: [NOBODY_ASKS, RUNS_UNTIL_STOPPED, STARTS_LATER],
   notification: [

@@ -3,6 +3,7 @@
 import type { BundledFramework } from '#actors/client/system/bundled-framework.ts';
 import type { EndpointHandlers } from '#actors/shared/scheduler/handlers.ts';
 import type { ClusterState, Metrics } from '#protocol/cluster/cluster-api.ts';
+import { isFeatureEnabled } from '#protocol/core/cluster-version.ts';
 import type { Kernel } from '../../kernel/kernel.ts';
 import { listTaskStats } from '../../relay/stats.ts';
 import type { SupervisorRelay } from '../../relay/supervisors.ts';
@@ -42,7 +43,11 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     ...createAgentHandlers(kernel.agentController),
     ...createVolumeHandlers(kernel, tasks),
     ...createUserHandlers(kernel.users, kernel.audit),
-    ...createSourceHandlers(),
+    ...createSourceHandlers({
+      sources: kernel.sources,
+      isEnabled: () => isFeatureEnabled('sources', kernel.clusterVersion.current),
+      maySubmit: (user) => kernel.users.maySubmitSomewhere(user),
+    }),
     'framework.call': createFrameworkCallHandler(kernel),
     'task.stats': (request) =>
       listTaskStats(kernel.agents, request, request.taskId && tasks.resolveTaskId(request.taskId)),
