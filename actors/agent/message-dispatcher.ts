@@ -143,6 +143,7 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
           send(masterId, { type: 'amended', attemptId, revision }),
         );
     },
+    calls: () => undefined,
     promote: ({ attemptId }) => attempts.promote(attemptId),
     abandon: ({ attemptId }) => attempts.abandon(attemptId),
     message: ({ attemptId, data }) => attempts.hooks.custom.messageTo(attemptId, data),

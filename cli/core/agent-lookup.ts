@@ -4,7 +4,7 @@ import { getAgentName } from '#protocol/agents/agent-ids.ts';
 import type { AgentEntry } from '#protocol/cluster/agent-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { didYouMean } from '#runtime/basics/suggest.ts';
+import { didYouMean } from '#protocol/core/suggest.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { readAllPages } from '#runtime/nats/pages.ts';
 

@@ -1,6 +1,7 @@
 /** Parsers for option values. Each throws InvalidArgumentError with an example of a valid value. */
 
 import { InvalidArgumentError } from 'commander';
+import { didYouMean } from '#protocol/core/suggest.ts';
 import {
   parseMebibytes,
   parseSeconds,
@@ -8,7 +9,6 @@ import {
   TIME_EXPECTED,
 } from '#protocol/core/units.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
-import { didYouMean } from '#runtime/basics/suggest.ts';
 import { formatState } from '../format/labels.ts';
 
 export function parseNumber(text: string): number {

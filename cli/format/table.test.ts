@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { editDistance, findClosestWord } from '#runtime/basics/suggest.ts';
+import { editDistance, findClosestWord } from '#protocol/core/suggest.ts';
 import {
   collectStates,
   parseNumber,

@@ -5,13 +5,13 @@
 
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { didYouMean } from '#protocol/core/suggest.ts';
 import type { CallRequest } from '#protocol/nats/calls.ts';
 import { getArrayIndices, type Indices } from '#protocol/tasks/arrays/index-ranges.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import { isFinal, taskStates } from '#protocol/tasks/task-states.ts';
 import type { TaskField, TaskView, TaskWith } from '#protocol/tasks/task-views.ts';
 import { formatTaskLabel, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
-import { didYouMean } from '#runtime/basics/suggest.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { pages } from '#runtime/nats/pages.ts';
 import { readPagesAhead } from './read-ahead.ts';

@@ -26,6 +26,7 @@ import { limits } from '../core/limits.ts';
 import type { StatusDetails } from '../frameworks/executor-api.ts';
 import { proxyReport } from '../services/catalog.ts';
 import { imageResult } from '../services/spec/images.ts';
+import { workerReportFields } from '../tasks/calls/worker-messages.ts';
 import { checkResults } from '../tasks/check-results.ts';
 import { type TaskState, taskReasons } from '../tasks/task-states.ts';
 import {
@@ -182,6 +183,8 @@ const agentMessages = {
     ended: optional(list(attemptId)),
   },
   status: { epoch, update: statusUpdate },
+  /** From the worker that this attempt runs. */
+  callReport: { attemptId, ...workerReportFields },
   /** Several `status` messages, in order. */
   statuses: { epoch, updates: batchOf(statusUpdate) },
   /** Sent each second while attempts run, and sooner if `lendableCpus` rises while cpus are lent. */

@@ -29,6 +29,7 @@ import type { ExecutorInfo, ExecutorProgram } from '../frameworks/executor-api.t
 import type { FrameworkInfo } from '../frameworks/framework-info.ts';
 import { catalogEntry } from '../services/catalog.ts';
 import { imageRequestFields } from '../services/spec/images.ts';
+import { workerOrderFields } from '../tasks/calls/worker-messages.ts';
 import { outputNames } from '../tasks/spec/process-settings.ts';
 import { type SignalTarget, signalTargets, taskSignals } from '../tasks/spec/signals.ts';
 import type { TaskInfo } from '../tasks/spec/task-info.ts';
@@ -203,6 +204,8 @@ const masterMessages = {
   /** The reply to `draining`: the master drains and kills these of its `instances`. */
   retiring: { attemptIds: list(attemptId) },
   launch: launchFields,
+  /** For the worker that this attempt runs. */
+  calls: { attemptId, ...workerOrderFields },
   /** The launches and acknowledgements of one turn (batches.ts). */
   batch: {
     launches: batchOf(record({ first: record(launchFields), others: batchOf(launchDifference) })),

@@ -18,7 +18,7 @@ export const CLUSTER_VERSION_PATTERN = /^\d{1,4}\.\d{1,4}$/;
  * finalized: each feature with the cluster version from which it may be used. A row is deleted when
  * no peer of that release is supported any more.
  */
-const features = { outputGrants: '1.6', sources: '1.6' } as const satisfies Record<
+const features = { outputGrants: '1.6', calls: '1.6', sources: '1.6' } as const satisfies Record<
   string,
   typeof LATEST_CLUSTER_VERSION
 >;

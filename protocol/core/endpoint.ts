@@ -57,6 +57,8 @@ export interface EndpointDefinition<Schema extends z.ZodType, Reply> {
   /** One sentence, shown in the reference documentation and by `nats service info`. */
   readonly description: string;
   readonly request: Schema;
+  /** Validates as `request` does, for an endpoint that is too frequent for that. */
+  readonly parse?: (input: Readonly<Record<string, unknown>>) => z.output<Schema>;
   readonly reply: ReplyType<Reply>;
   readonly permission: EndpointPermission<z.output<Schema>>;
   readonly audit: EndpointAudit<z.output<Schema>, NoInfer<Reply>>;

@@ -175,6 +175,10 @@ export const errorCatalogue = {
     meaning: 'the grant does not exist; "mesozoo grant" lists all grants',
   },
   // tasks
+  NO_FUNCTION: {
+    definite: true,
+    meaning: 'no worker has declared a function of this name that the caller may call',
+  },
   NO_TASK: { definite: true, meaning: 'the task does not exist' },
   NO_HISTORY: {
     definite: true,

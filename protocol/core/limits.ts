@@ -226,6 +226,33 @@ export const limits = {
   outputRequestsPerFramework: 1000,
   /** Waiting and running tasks. Limits the master's memory. */
   tasksLive: 200_000,
+  /** Waiting and running calls, which do not count as `tasksLive`. Each takes the master about 1 kB. */
+  callsLive: 1_200_000,
+  /** The inputs of those calls, as JSON. The leading master and every coord have them in memory. */
+  callInputBytesLive: 256 * 1024 * 1024,
+  /** As JSON. An input, a result and the output of one call fit into one message together. */
+  callInputBytes: 256 * 1024,
+  callResultBytes: 256 * 1024,
+  callProgressBytes: 1024,
+  /** The nesting of an input or result. Code that walks a value would overflow its stack. */
+  callJsonDepth: 100,
+  callErrorNameCharacters: 128,
+  /** Each of an error's message and stack. */
+  callErrorCharacters: 4096,
+  /** A call's record keeps this much of the end of each stream. The worker's own output has all. */
+  callOutputBytes: 16 * 1024,
+  /** The calls of one `task.submitCalls`, and their inputs as JSON. They are committed together. */
+  callsPerRequest: 500,
+  callRequestInputBytes: 384 * 1024,
+  /** How long an ended call is kept, unless its function has a shorter time. */
+  callRetentionSeconds: 86_400,
+  /** Longer than a client repeats a request. */
+  callRetentionSecondsMin: 120,
+  callsPerWorker: 10_000,
+  functionsPerWorker: 1000,
+  workerDeclarationBytes: 256 * 1024,
+  /** The declared functions of all users. */
+  functions: 10_000,
   /** The dependencies of all waiting and running tasks. Each takes the master about 300 bytes. */
   dependenciesLive: 2_000_000,
   /** Tasks share an equal list of at least this many dependencies, and a repetition counts a quarter. */

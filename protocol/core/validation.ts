@@ -6,7 +6,7 @@ import { MesozooError } from './errors.ts';
 import { shorten } from './format.ts';
 
 const QUOTED_LENGTH_MAX = 100;
-const SECRET_FIELDS = ['sealedEnv', 'secrets', 'notify', 'url'];
+const SECRET_FIELDS = ['sealedEnv', 'secrets', 'notify', 'url', 'input'];
 /** Of `mz.secret.set`. Fields of this name below the top level are not secret. */
 const SECRET_VALUE_FIELD = 'value';
 

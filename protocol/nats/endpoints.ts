@@ -20,11 +20,13 @@ import { configEndpoints } from '../services/config-api.ts';
 import { secretEndpoints } from '../services/secret-api.ts';
 import { serviceEndpoints } from '../services/service-api.ts';
 import { sourceEndpoints } from '../sources/source-api.ts';
+import { callEndpoints } from '../tasks/calls/call-api.ts';
 import { cronEndpoints } from '../tasks/cron-api.ts';
 import { agentInputEndpoints, taskEndpoints } from '../tasks/task-api.ts';
 
 export const masterEndpoints = {
   ...taskEndpoints,
+  ...callEndpoints,
   ...cronEndpoints,
   ...serviceEndpoints,
   ...configEndpoints,

@@ -135,9 +135,12 @@ const taskFields = z.object(submitRequest.shape).omit({
   deadlineAtMs: true,
   dependsOn: true,
   dependsOnAny: true,
+  function: true,
   gang: true,
   held: true,
   idempotencyKey: true,
+  inheritsRetry: true,
+  input: true,
   lease: true,
   notify: true,
   requeue: true,
@@ -147,6 +150,7 @@ const taskFields = z.object(submitRequest.shape).omit({
   sourceOf: true,
   stdin: true,
   terminal: true,
+  throttle: true,
   unreachableSeconds: true,
 }).shape;
 

@@ -22,6 +22,7 @@ import {
 } from './exec-api.ts';
 import type { HistoryView, UsageRow } from './history-api.ts';
 import { holdCauses } from './hold-causes.ts';
+import { parseSubmission } from './parse-submission.ts';
 import { outputNames } from './spec/process-settings.ts';
 import type { FileAccess, InputSource } from './spec/task-files.ts';
 import { signalFields } from './spec/task-info.ts';
@@ -49,7 +50,7 @@ const retrySourceFields = {
   install: sourceFields.install.describe("For a retry: replaces the task's `install`"),
 };
 
-/** Only array values, dependencies and payloads (environment, secrets, files) may exceed the usual request size. */
+/** Only array values, dependencies, inputs and payloads (environment, secrets, files) may exceed the usual request size. */
 const submissionSizeLimits = {
   maxBytes: limits.arrayRequestBytes,
   maxBytesFor: ({
@@ -58,9 +59,10 @@ const submissionSizeLimits = {
     secrets,
     files,
     dependsOn,
+    input,
   }: Readonly<Record<string, unknown>>) => {
     if (array !== undefined) return limits.arrayRequestBytes;
-    return (sealedEnv ?? secrets ?? files ?? dependsOn) === undefined
+    return (sealedEnv ?? secrets ?? files ?? dependsOn ?? input) === undefined
       ? limits.taskRequestBytes
       : limits.submissionBytes;
   },
@@ -70,6 +72,7 @@ export const taskEndpoints = {
   'task.submit': defineEndpoint({
     description: 'Submits a task; replies once it is committed.',
     request: submitRequest,
+    parse: parseSubmission,
     /**
      * `number` is absent if an idempotency key finds a task that has moved to the history. With
      * `keepsMarker`, a host still has to see the marker file, and its agent removes it. `warning`
@@ -83,7 +86,9 @@ export const taskEndpoints = {
       keepsMarker?: boolean;
       warning?: string;
     }>(),
-    permission: ({ queue }) => ({ right: 'submit', role: queue }),
+    // A function says who may call it.
+    permission: (request) =>
+      request.function === undefined ? { right: 'submit', role: request.queue } : undefined,
     audit: (request, reply) => auditFrequent(reply.taskId ?? request.name),
     webUi: true,
     ...submissionSizeLimits,
@@ -332,6 +337,12 @@ export const taskEndpoints = {
         .boolean()
         .default(false)
         .describe('Replies when the first task has ended, instead of all'),
+      onlyEnded: z
+        .boolean()
+        .optional()
+        .describe(
+          'Leaves out the tasks that have not ended, and those whose results have no room: ask for them again',
+        ),
       timeoutSeconds: z
         .number()
         .min(0)

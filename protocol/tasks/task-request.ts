@@ -8,15 +8,18 @@ import { validateRoleName } from '../resources/role-names.ts';
 import { unreachableSeconds } from '../resources/unreachable-wait.ts';
 import { findSourceConflict, isInsideSource, sourceFields, sourceOf } from '../sources/fields.ts';
 import { parseIndices } from './arrays/index-ranges.ts';
+import { callFields, findCallConflict } from './calls/call-request.ts';
 import { countPorts, validateContainerRequest } from './spec/container-request.ts';
 import { executionFields } from './spec/execution-settings.ts';
 import { countCheckPorts, NO_NETWORK, usesNetwork } from './spec/health.ts';
 import { findSecretConflict, namedSecrets } from './spec/named-secrets.ts';
 import { text } from './spec/process-text.ts';
+import { NO_RETRY, retryPolicy } from './spec/retry.ts';
 import { sandboxPath } from './spec/sandbox-path.ts';
 import { artifactsRequest, outputRequest } from './spec/task-files.ts';
 import { directoryFingerprintPattern, markerFilePattern, variableName } from './spec/task-info.ts';
 import { validateLimits } from './spec/task-limits.ts';
+import { throttle } from './spec/throttle.ts';
 import { notifyUrl } from './task-completion.ts';
 
 const taskIdText = z
@@ -137,6 +140,7 @@ export const submitRequest = z
       ),
     ...sourceFields,
     sourceOf,
+    ...callFields,
     sealedEnv: z
       .record(variableName, inherited)
       .optional()
@@ -291,17 +295,15 @@ export const submitRequest = z
       .describe(
         'A webhook URL that receives the result as a JSON POST, at least once. It is stored encrypted, never shown, and not compared by an idempotency key',
       ),
-    retry: z
-      .strictObject({
-        attempts: z.int().min(1).max(100).default(1),
-        delaySeconds: z.number().min(0).max(limits.retryDelaySeconds).default(1),
-        backoffFactor: z.number().min(1).max(100).optional(),
-        maxDelaySeconds: z.number().min(0).max(limits.retryDelaySeconds).optional(),
-        nonRetryableExitCodes: z.array(z.int().min(1).max(255)).max(255).optional(),
-      })
-      .default({ attempts: 1, delaySeconds: 1 })
+    throttle: throttle
+      .optional()
       .describe(
-        'The maximum number of `attempts`, and the `delaySeconds` before the second. Each further delay is `backoffFactor` (default 1) times as long, up to `maxDelaySeconds` (default: a day). An attempt that fails with one of `nonRetryableExitCodes` is the last',
+        "Of the owner's tasks with this `key`, at most `atOnce` run at a time, and at most `perSecond` start in a second",
+      ),
+    retry: retryPolicy
+      .default(() => NO_RETRY)
+      .describe(
+        'The maximum number of `attempts`, and the `delaySeconds` before the second. Each further delay is `backoffFactor` (default 1) times as long, up to `maxDelaySeconds` (default: a day), and shortened at random by up to the fraction `jitter`. An attempt that fails with one of `nonRetryableExitCodes` is the last',
       ),
     idempotencyKey: z
       .string()
@@ -310,12 +312,20 @@ export const submitRequest = z
       .optional()
       .describe('Repeating a request with the same key returns the same task'),
   })
-  .refine(
-    ({ command, argv, image }) => !(command && argv) && (command ?? argv ?? image) !== undefined,
-    {
-      message: 'give either command or argv',
-    },
+  .overwrite((request) =>
+    request.function !== undefined && request.retry === NO_RETRY
+      ? { ...request, inheritsRetry: true as const }
+      : request,
   )
+  .refine(
+    ({ command, argv, image, function: called }) =>
+      !(command && argv) && (command ?? argv ?? image ?? called) !== undefined,
+    { message: 'give either command or argv' },
+  )
+  .superRefine((request, context) => {
+    const conflict = findCallConflict(request);
+    if (conflict !== undefined) context.addIssue({ code: 'custom', ...conflict });
+  })
   .superRefine((request, context) => {
     const message = validateContainerRequest(request);
     if (message !== undefined) context.addIssue({ code: 'custom', message });
@@ -367,12 +377,17 @@ export const submitRequest = z
       { required: ['command'] },
       { required: ['argv'] },
       { required: ['image'], properties: { command: false, argv: false } },
+      { required: ['function'] },
     ],
   });
 /** A request with its defaults applied, as it is stored in the tree. */
 export type TaskRequest = z.output<typeof submitRequest> & {
   /** Set by the master while `resources.mem` is derived from this default of the task's role. */
   readonly memMiBPerCpu?: number | undefined;
+  /** Set by the master in a call, from its function. */
+  readonly retentionSeconds?: number | undefined;
+  /** `owner` is set by the master if the limit is a function's, which all its callers share. */
+  readonly throttle?: { readonly owner?: string | undefined } | undefined;
 };
 
 /** Returns why the task cannot run on lent cpus, where it may be killed and run again at any time. */

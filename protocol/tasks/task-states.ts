@@ -32,6 +32,7 @@ export function isFinal(state: TaskState): state is FinalTaskState {
 export const taskReasons = [
   'REASON_COMMAND_EXITED',
   'REASON_COMMAND_SIGNALLED',
+  'REASON_FUNCTION_FAILED',
   'REASON_LAUNCH_FAILED',
   'REASON_INSUFFICIENT_RESOURCES',
   'REASON_TASK_KILLED',

@@ -3,6 +3,7 @@
 import type { Requirement } from '../resources/constraints.ts';
 import type { Resources } from '../resources/resources.ts';
 import type { UserShare } from '../resources/user-share.ts';
+import type { CallError } from './calls/worker-messages.ts';
 import type { HealthView } from './check-results.ts';
 import type { HoldCause } from './hold-causes.ts';
 import type { NotificationView } from './task-completion.ts';
@@ -29,11 +30,18 @@ export interface Report {
   /** Invalid UTF-8, or control characters other than tab and newline, have been replaced. */
   readonly reportAltered?: boolean | undefined;
 }
+/** What the function of a call has said in one attempt. */
+export interface CallOutcome {
+  /** What it has returned. Absent if that was undefined. */
+  readonly result?: unknown;
+  /** What it has thrown, or why it could not end. */
+  readonly error?: CallError | undefined;
+}
 /** What `wait` and the final event tell those who may read a task: its last report and its labels. */
-export interface TaskResult extends Report {
+export interface TaskResult extends Report, CallOutcome {
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The fields that the task has, but this message lacks. `mz.task.get` returns them. */
-  readonly omitted?: readonly ('report' | 'labels')[] | undefined;
+  readonly omitted?: readonly ('report' | 'labels' | 'result' | 'error')[] | undefined;
 }
 /** What an attempt and each rank of a gang have in common. */
 export interface ExecutionView extends HealthView {
@@ -65,8 +73,12 @@ export interface RequeueView {
   readonly isAtLimit?: true | undefined;
 }
 
-export interface AttemptView extends ExecutionView, Report {
+export interface AttemptView extends ExecutionView, Report, CallOutcome {
   readonly stagedAtMs: number;
+  /** For a call: the attempt of the worker's task in which it runs. */
+  readonly worker?: string | undefined;
+  /** For a call: what its function has last reported. */
+  readonly progress?: unknown;
   readonly requeue?: RequeueView | undefined;
   /** The attempt runs, or ran until its end, at idle priority on lent cpus. */
   readonly revocable?: true | undefined;
@@ -198,6 +210,8 @@ export interface ExplainReply {
     | 'quota'
     | 'agents'
     | 'retry'
+    | 'throttle'
+    | 'worker'
     | 'queue'
     | 'agent'
     | 'end';

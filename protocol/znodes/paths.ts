@@ -53,6 +53,11 @@ export const treePaths = {
   reservations: '/mesozoo/reservations',
   /** Metadata about tasks that have moved from the tree to the history. Created on first use. */
   history: '/mesozoo/history',
+  /** The segments that have the records of calls. Created on first use. */
+  calls: '/mesozoo/calls',
+  callSegment: (serial: number) => `/mesozoo/calls/${String(serial).padStart(15, '0')}`,
+  /** The functions that workers have declared. Created on first use. */
+  functions: '/mesozoo/functions',
   /** When tasks were last in use. Created on first use. */
   uses: '/mesozoo/uses',
   /** One child for each committed source, which only the system can list. Created on first use. */
@@ -158,3 +163,6 @@ export function baseName(path: string): string {
 
 /** The znode from which ZooKeeper clients read the membership. */
 export const CONFIG_PATH = '/zookeeper/config';
+
+/** The name of a child of `treePaths.calls`. */
+export const SEGMENT_NAME = /^\d{15}$/;

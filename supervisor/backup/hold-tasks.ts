@@ -2,8 +2,10 @@
  * Holds the batch work of a state that has lost its later writes, because that work may have been
  * done since. The instances of services are not held.
  */
+
 import type { StateImage } from '#actors/coord/znodes/image.ts';
 import { successor } from '#actors/coord/znodes/snapshot/snapshot.ts';
+import { holdAfterRestore } from '#actors/framework/tasks/model/held-state.ts';
 import type { Task } from '#actors/framework/tasks/model/task.ts';
 import {
   buildInitialState,
@@ -21,10 +23,11 @@ import { storedProgress } from '#protocol/znodes/stored-records.ts';
 import { tryRead } from '#runtime/basics/try-read.ts';
 
 const TASK_PATH = new RegExp(`^${treePaths.tasks}/../([^/]+)$`);
+const SEGMENT_PATH = new RegExp(`^${treePaths.calls}/(\\d+)$`);
 const PROGRESS_PATH = new RegExp(`^${treePaths.schedules}/[^/]+/state$`);
 
 /**
- * Returns the number of tasks that it has marked, in which an array counts as one. With
+ * Returns the number of tasks that it has marked, without calls. An array counts as one. With
  * `keepsAgents`, a running task goes on, and is held only if it has to start again.
  */
 export function holdUnfinishedTasks(
@@ -33,20 +36,22 @@ export function holdUnfinishedTasks(
   { keepsAgents }: { readonly keepsAgents: boolean },
 ): number {
   const marked = new Set<TaskId>();
+  let segments = 0;
   for (let node = image.tree.find('/'); node !== undefined; node = successor(node)) {
     const id = TASK_PATH.exec(node.path)?.[1] as TaskId | undefined;
+    const serial = SEGMENT_PATH.exec(node.path)?.[1];
+    if (serial !== undefined) segments = Math.max(segments, Number(serial) + 1);
     if (PROGRESS_PATH.test(node.path)) markSchedule(image, node.path, nowMs);
     const found = id && readTask(image, id);
     if (!found || found.task.chart.isFinal || !isBatchWork(found.task)) continue;
     const { task, stored } = found;
-    // A hold or a kill that a user has asked for stays as it is.
-    const isHeld = task.array?.held ?? task.chart.context.held;
-    const isDecided = task.chart.context.killRequested || (isHeld && task.holdCause === undefined);
-    const state = isDecided ? stored : toHeldState(task, stored, nowMs);
+    const held = holdAfterRestore(task, stored, nowMs);
+    const state = held ?? stored;
     // The first leader gives up an attempt that has no launches, and does not wait for its agent.
     writeState(image, task.id, keepsAgents ? state : { ...state, launches: undefined });
-    if (!isDecided) marked.add(task.element?.array.id ?? task.id);
+    if (held !== undefined) marked.add(task.element?.array.id ?? task.id);
   }
+  if (segments > 0) markCalls(image, segments);
   return marked.size;
 }
 
@@ -54,17 +59,11 @@ function isBatchWork({ request }: Task): boolean {
   return findServiceName(request) === undefined || request.labels?.[ONE_OFF_LABEL] !== undefined;
 }
 
-function toHeldState({ array, chart }: Task, stored: TaskStateNode, atMs: number): TaskStateNode {
-  const marked = { ...stored, holdCause: 'restore' } as const;
-  if (array !== undefined) return { ...marked, array: { ...stored.array!, held: true } };
-  if (chart.isActive) return marked;
-  if (chart.value !== 'queued') return { ...marked, chart: { ...stored.chart, held: true } };
-  return {
-    ...marked,
-    state: 'TASK_BLOCKED',
-    chart: { ...stored.chart, value: 'held', held: true },
-    history: [...stored.history, { state: 'TASK_BLOCKED', atMs }],
-  };
+/** The leader holds the unfinished calls that an empty segment follows. Only it can decrypt them. */
+function markCalls({ tree, zxid }: StateImage, segments: number): void {
+  const parent = tree.find(treePaths.calls)!;
+  const created = { path: treePaths.callSegment(segments), data: new Uint8Array() };
+  tree.create(parent, { ...parent.record(), ...created, czxid: zxid, mzxid: zxid, pzxid: zxid });
 }
 
 function readTask(

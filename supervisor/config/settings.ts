@@ -10,7 +10,7 @@ import { z } from 'zod';
 import { upgradeSettings } from '#formats/settings.ts';
 import { isOlderMinorRelease, LATEST_CLUSTER_VERSION } from '#protocol/core/cluster-version.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { didYouMean } from '#runtime/basics/suggest.ts';
+import { didYouMean } from '#protocol/core/suggest.ts';
 import { HOSTNAME_FILE, readOwner } from '../core/default-data.ts';
 import type { DataDirectory } from './data-directory.ts';
 import { parseUpOptions, type RawOptions, toOptionName } from './options.ts';

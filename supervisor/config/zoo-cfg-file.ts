@@ -11,8 +11,8 @@ import {
   zooCfgKeys,
 } from '#actors/coord/api/zookeeper/config/zoo-cfg.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { didYouMean, editDistance } from '#protocol/core/suggest.ts';
 import { openSasl } from '#runtime/auth/sasl.ts';
-import { didYouMean, editDistance } from '#runtime/basics/suggest.ts';
 import { decodeText } from '#runtime/basics/user-text.ts';
 import { buildTlsServerOptions } from '#runtime/net/tls/server-options.ts';
 import { firstPorts, LOOPBACK, type MemberHosts, type MemberPorts } from './member-ports.ts';

@@ -15,7 +15,7 @@ import type { Problem } from '#protocol/cluster/problems.ts';
 import type { TimeLimits } from '#protocol/cluster/role-api.ts';
 import type { Feature } from '#protocol/core/cluster-version.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
-import type { AgentId, AttemptId, Epoch, FrameworkId } from '#protocol/core/ids.ts';
+import type { AgentId, AttemptId, Epoch, FrameworkId, TaskId } from '#protocol/core/ids.ts';
 import type { FrameworkInfo } from '#protocol/frameworks/framework-api.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import type { NamedVolumes } from '#protocol/resources/volumes.ts';
@@ -36,6 +36,7 @@ import type { CoordClient } from '../contract.ts';
 import type { SkipRecord, TreeCache, TreeReader } from '../tree-reader.ts';
 import type { LaunchHost, LaunchListener, LaunchRecovery, StoredLaunch } from './launch-host.ts';
 import type { ServiceHost } from './service-host.ts';
+import type { WorkerChannel } from './worker-channel.ts';
 
 export type Write = z.input<typeof multiOperation>;
 /** Writes that must be committed atomically. */
@@ -154,6 +155,7 @@ export interface BundledDeps {
   /** Whether the cluster version allows the feature. */
   readonly isEnabled: (feature: Feature) => boolean;
   readonly launches: LaunchHost;
+  readonly workers: WorkerChannel;
   /** For reading the state that a previous leader wrote. */
   readonly client: CoordClient;
   /** The part of that state which the master preloaded as a standby. */
@@ -247,6 +249,8 @@ export interface BundledFramework {
   readonly handlers: EndpointHandlers<BundledEndpoint>;
   /** Returns the id for a task's number, and any other text unchanged. Throws NO_HISTORY. */
   resolveTaskId(text: string): string;
+  /** After `takeChanges`: returns the znode whose creation commits a new task. */
+  getRecordPath(taskId: TaskId): string;
   /** Returns undefined for a task that is unknown or archived. */
   identifyTask(taskId: string): { readonly name: string; readonly number: number } | undefined;
   /** Loads the state that the previous leader left, and calls `ready` once. */

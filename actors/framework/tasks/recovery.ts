@@ -56,6 +56,7 @@ export class TaskRecovery {
    */
   start(
     stores: readonly { recover(reader: TreeReader): void }[],
+    replayCalls: () => Steps<readonly Task[]>,
     restore: Restore,
     done: () => void,
   ): void {
@@ -70,13 +71,13 @@ export class TaskRecovery {
       );
     };
     this.reader.start(treePaths.tasks, begin, () =>
-      this.work.begin('tasks', this.buildTasks(restore), done),
+      this.work.begin('tasks', this.buildTasks(replayCalls, restore), done),
     );
   }
 
-  private *buildTasks(restore: Restore): Steps<void> {
+  private *buildTasks(replayCalls: () => Steps<readonly Task[]>, restore: Restore): Steps<void> {
     // Empty the lists, which would otherwise keep the records in memory for the whole leadership.
-    const tasks = this.tasks.splice(0);
+    const tasks = this.tasks.splice(0).concat(yield* replayCalls());
     const arrays = new Map(this.arrays.splice(0).map((array) => [array.id, array]));
     const orphans: Orphan[] = [];
     yield* forEachInSteps(this.elements.splice(0), ({ id, node, state }) => {

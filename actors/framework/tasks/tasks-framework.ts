@@ -9,9 +9,12 @@
 
 import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { getTaskId, type TaskId } from '#protocol/core/ids.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import {
   type BundledDeps,
   type BundledFramework,
@@ -32,12 +35,14 @@ import {
 import { ServicesFramework } from '../services/services-framework.ts';
 import { interleavePuts } from '../services/store/write-order.ts';
 import { TaskIo } from './actions/task-io.ts';
+import { createCallHandlers } from './api/call-handlers.ts';
 import type { TaskComponents } from './api/components.ts';
 import { createCronHandlers } from './api/cron-handlers.ts';
 import { createTaskHandlers } from './api/handlers.ts';
 import { createInstanceTasks } from './api/instance-tasks.ts';
 import { acceptOwnJobRequests } from './api/own-job.ts';
 import { acceptTaskNumbers, resolveTaskId } from './api/task-numbers.ts';
+import { CallDispatcher } from './calls/dispatcher.ts';
 import { NotificationController } from './completion/notifications.ts';
 import { WaitRegistry } from './completion/waits.ts';
 import { ApplicationSchedules } from './cron/declared.ts';
@@ -62,6 +67,7 @@ import { MetricsCollector } from './lifecycle/metrics.ts';
 import { ReservationHolders } from './lifecycle/reservation-holders.ts';
 import { hasRequest, ResourceRequests } from './lifecycle/resource-requests.ts';
 import { TaskLifecycle, type TaskObserver } from './lifecycle/task-lifecycle.ts';
+import { type Call, isCall } from './model/calls.ts';
 import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
 import { encodeTaskState, type StateEncoder } from './model/task-codec.ts';
@@ -70,9 +76,13 @@ import { HeldTasks } from './queries/held-tasks.ts';
 import { TaskRecovery } from './recovery.ts';
 import { SearchService } from './search/search-service.ts';
 import { ArchivedTasks } from './store/archived-tasks.ts';
+import { FunctionStore } from './store/function-store.ts';
+import { SegmentLog } from './store/segment-log.ts';
+import { SegmentReader } from './store/segment-reader.ts';
 import { TaskEncryption } from './store/task-encryption.ts';
 import { findTask, type Orphan, TaskStore } from './store/task-store.ts';
 import { Admission } from './submit/admission.ts';
+import { CallSubmitter } from './submit/calls.ts';
 import { TaskDirectories } from './submit/directories.ts';
 import type { Entrance } from './submit/entrances.ts';
 import type { SourceLookup } from './submit/sources.ts';
@@ -109,6 +119,10 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   readonly uses: UseTracker;
   readonly archiver: Archiver;
   readonly health: HistoryHealth;
+  readonly functions = new FunctionStore();
+  readonly calls: CallDispatcher;
+  readonly callSubmitter: CallSubmitter;
+  private readonly segments: SegmentLog;
 
   private readonly historyMs: number;
   private readonly serviceVolumes: BundledDeps['serviceHost']['volumes'];
@@ -120,13 +134,15 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     retention: Retention,
     listBuckets: () => Iterable<string>,
   ) {
-    const { clock, log } = deps.ports;
-    const { taskStore } = this;
+    const { clock, log, random } = deps.ports;
+    const { taskStore, functions, getHolder } = this;
     const metrics = new MetricsCollector(clock);
     this.metricsCollector = metrics;
     this.historyMs = replica.historyLimits.fullMs;
     this.deps = deps;
     taskStore.archived = new ArchivedTasks(replica.store, deps.cipher, (id) => taskStore.get(id));
+    const getByNumber = (number: number) => taskStore.getByNumber(number);
+    this.segments = new SegmentLog({ seal: deps.seal, random, getByNumber });
     this.uses = new UseTracker(deps, taskStore, this.historyMs);
     const reportUse = () => this.uses.report(this.historyMs);
     const archiverDeps = { bundled: deps, reportUse, taskStore, replica, retention, metrics };
@@ -161,8 +177,12 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       },
     });
     taskStore.changeListeners.push((task) => this.directories.onTaskChanged(task));
+    const callDeps = { ...deps, taskStore, functions, metrics, getHolder };
+    this.calls = new CallDispatcher({ ...callDeps, getLifecycle: () => this.lifecycle });
     const lifecycleDeps = {
       clock,
+      random,
+      calls: this.calls,
       client: deps.client,
       slicer: deps.slicer,
       taskStore,
@@ -192,7 +212,15 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       requireSecrets(this.services.store.config, request, owner),
     );
     const { admission, lifecycle } = this;
-    const submitDeps = { ...deps, ...deps.ports, admission, taskStore, lifecycle };
+    const findStartingService = (owner: string) => this.calls.registry.findStartingService(owner);
+    const callSubmitter = new CallSubmitter({
+      ...callDeps,
+      admission,
+      lifecycle,
+      findStartingService,
+    });
+    this.callSubmitter = callSubmitter;
+    const submitDeps = { ...deps, ...deps.ports, admission, taskStore, lifecycle, callSubmitter };
     const submitAs = (entrance: Entrance) => (submission: Submission) =>
       submitTask(submitDeps, entrance, submission);
     this.schedules = new CronScheduler({
@@ -220,7 +248,11 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       getExpectedStartMs: deps.getExpectedStartMs,
     });
     const ofTasks = acceptTaskNumbers(taskStore, createTaskHandlers(this, this.subjects));
-    const others = { ...createCronHandlers(this), ...this.services.handlers };
+    const others = {
+      ...createCronHandlers(this),
+      ...createCallHandlers(this),
+      ...this.services.handlers,
+    };
     this.handlers = {
       ...acceptOwnJobRequests(this, ofTasks),
       ...others,
@@ -254,6 +286,20 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     return names.filter((name) => needed.has(name));
   }
 
+  rejectIfOverloaded(submissions = 1): void {
+    if (this.deps.backlog() >= limits.operationsWaiting)
+      throw new MesozooError(
+        'TOO_MANY_REQUESTS',
+        'too many writes are waiting for the quorum: try again later',
+      );
+    this.metricsCollector.count('submissions', submissions);
+  }
+
+  getRecordPath(taskId: TaskId): string {
+    const segment = this.taskStore.get(taskId)?.call?.segment;
+    return segment ? treePaths.callSegment(segment.serial) : treePaths.task(taskId);
+  }
+
   resolveTaskId(text: string): string {
     return resolveTaskId(this.taskStore, text);
   }
@@ -271,9 +317,11 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
         this.lifecycle.leases.start();
         ready();
       });
+    const segments = new SegmentReader(this.deps.seal, this.segments);
     const recoverTasks = () =>
       this.recovery.start(
-        [this.archiver.accounting, this.ends.positions, this.uses],
+        [this.archiver.accounting, this.ends.positions, this.uses, this.functions, segments],
+        () => segments.replay(this.deps.ports.clock.wallMs()),
         (...found) => this.restore(launches, ...found),
         checkLeases,
       );
@@ -288,6 +336,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     const { taskStore, lifecycle, attempts, deps } = this;
     const arrays: Task[] = [];
     const active: Task[] = [];
+    const activeCalls: Call[] = [];
     const withEnds: Task[] = [];
     taskStore.skipNumbers(this.archiver.accounting.numbersUpTo);
     // An orphan is an element whose array the previous leader never committed.
@@ -296,10 +345,11 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       taskStore.addRecovered(task);
       if (task.element !== undefined) lifecycle.arrays.onElementRecovered(task);
       if (task.array !== undefined) arrays.push(task);
-      else if (task.chart.isActive) active.push(task);
+      else if (task.chart.isActive) (isCall(task) ? activeCalls : active).push(task as Call);
       if (task.ends !== undefined) withEnds.push(task);
       this.metricsCollector.onRecovered(task);
     });
+    this.calls.restore(activeCalls);
     yield* this.uses.restore(tasks);
     yield* this.ends.restore(withEnds, orphans, this.archiver.accounting.lastEnds);
     yield* forEachInSteps(active, (task) => {
@@ -321,6 +371,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     yield* forEachInSteps(active, (task) =>
       resumeAttempt(deps.launches, launches, attempts, task, deps.ports.clock.wallMs()),
     );
+    this.calls.holdRestored(activeCalls);
     lifecycle.onRecovered();
     this.deps.secrets.watchUse({
       keptMs: this.historyMs,
@@ -346,6 +397,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.lifecycle.tick();
     this.lifecycle.arrays.tick();
     this.failedAttempts.tick();
+    this.calls.tick();
     this.output.tick();
     this.schedules.tick();
     this.waits.tick();
@@ -367,6 +419,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   }
 
   beforeWrites(): void {
+    // A lease that has ended must kill its calls before they start.
+    if (!this.lifecycle.leases.isCatchingUp) this.calls.flush();
     this.notifications.submitSenders();
     this.observeMoves();
     this.services.reconcile();
@@ -393,9 +447,11 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       assertStateConsistent(task);
       return encodeTaskState(task, this.deps.launches);
     };
-    const tasks = this.taskStore.takeChanges(acl, encodeState, this.deps.cipher);
+    const writeCalls = (calls: readonly Call[]) => this.segments.write(calls, acl);
+    const tasks = this.taskStore.takeChanges(acl, encodeState, this.deps.cipher, writeCalls);
     const encrypted = this.encryption.takeChanges();
     this.endRequests.answerDue();
+    this.waits.answerDue();
     const archived = this.archiver.takeChanges();
     this.uses.flush();
     // A failover can cut these writes anywhere. A scheduled run's task is written before the
@@ -404,12 +460,14 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     return concatWriteGroups([
       this.uses.records.takeChanges(acl, 'puts'),
       services.puts,
+      this.functions.takeChanges(acl),
       this.ends.positions.takeChanges(),
       interleavePuts(tasks, services.deferred),
       services.deletes,
       this.schedules.store.takeChanges(acl, this.deps.acl),
       encrypted,
       archived,
+      this.segments.clean(acl),
       this.uses.records.takeChanges(acl),
     ]);
   }
@@ -418,6 +476,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     yield* this.health.listProblems();
     yield* this.requests.lostTasks.listProblems();
     yield* this.heldTasks.listProblems();
+    yield* this.calls.monitor.listProblems();
     yield* this.taskStore.liveLimit.listProblems();
     yield* this.schedules.listProblems(this.getHolder);
     yield* this.services.listProblems(this.getHolder);
@@ -451,13 +510,15 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   }
 
   *listOwners(): Generator<string> {
-    for (const [owner] of this.taskStore.liveLimit.counts.holdings()) yield owner;
+    const { counts, calls } = this.taskStore.liveLimit;
+    for (const [owner] of [...counts.holdings(), ...calls.holdings()]) yield owner;
     for (const name of this.schedules.store.byName.keys()) yield parseQualifiedName(name).owner;
     for (const { owner } of this.services.store.services.values()) yield owner;
     yield* findServiceSecretOwners(this.services.store).values();
   }
 
   *listServiceAgents(): Generator<string> {
+    for (const { agentId } of this.calls.registry.all.values()) yield agentId;
     for (const { binding, unconfirmed = [], volatile } of this.services.store.services.values()) {
       if (binding !== undefined) yield binding.agentId;
       for (const { agentId } of [...unconfirmed, ...volatile.lastEnds.values()])

@@ -10,6 +10,7 @@ import {
 import type { Handlers } from '#protocol/core/checks.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { Epoch } from '#protocol/core/ids.ts';
+import type { WorkerChannel } from '../../client/system/worker-channel.ts';
 import type { Delivery, Ports } from '../../ports/actor.ts';
 import type { AuditLog } from '../auth/audit-log.ts';
 import type { UserStore } from '../auth/user-store.ts';
@@ -50,6 +51,7 @@ export interface AgentInboxDeps extends Pick<Ports, 'clock' | 'log'> {
   readonly updates: StatusUpdateHandler;
   readonly dispatcher: LaunchDispatcher;
   readonly relay: AgentRelay;
+  readonly workers: WorkerChannel;
   readonly directories: DirectoryProber;
   readonly executors: ExecutorManager;
   readonly volumes: VolumeManager;
@@ -218,6 +220,7 @@ function createHandlers(deps: AgentInboxDeps): RegisteredHandlers {
       if (restarts) directories.onAgentRestart();
       liveness.onLeaving(agent, restarts);
     },
+    callReport: (message) => deps.workers.onReport?.(message),
     outputRead: (message) => relay.onReply(message),
     following: (message) => relay.onReply(message),
     attached: (message) => relay.onReply(message),

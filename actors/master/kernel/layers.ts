@@ -20,6 +20,7 @@ import { HostFailureTracker } from '../agents/host-failures.ts';
 import { AgentInbox } from '../agents/inbox.ts';
 import { LivenessMonitor } from '../agents/liveness.ts';
 import { RegistrationHandler } from '../agents/registration.ts';
+import { AgentWorkerChannel } from '../agents/worker-channel.ts';
 import { Alerts } from '../alerts/alerts.ts';
 import { AuditLog } from '../auth/audit-log.ts';
 import type { SecretReplica } from '../auth/secrets/replica.ts';
@@ -281,9 +282,11 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
   const registration = new RegistrationHandler({ ...below, hostFailures });
   const catalog = new CatalogPublisher(below);
   const duplicates = new DuplicateDetector(below);
+  const workers = new AgentWorkerChannel(below);
   below.volumes.services = catalog;
   return {
     ...below,
+    workers,
     joinedHosts,
     relay,
     directories,
@@ -299,6 +302,7 @@ export function addAgentLayer(below: ReturnType<typeof addLaunchLayer>) {
     ),
     inbox: new AgentInbox({
       ...below,
+      workers,
       duplicates,
       joinedHosts,
       relay,

@@ -108,6 +108,7 @@ export class Leadership implements ServingLeadership {
       cluster: options.cluster,
       epoch,
       launches: this.bundledOwner,
+      workers: this.kernel.workers,
       client,
       mayLead: () => this.kernel.leader.isReachable(),
       memory: cache,
@@ -164,6 +165,7 @@ export class Leadership implements ServingLeadership {
       masterClock: deps.ports.clock,
       listener: deps.listener,
       dispatcher: this.natsApi,
+      getRecordPath: (taskId) => this.bundled.getRecordPath(taskId),
       mayServe: () => this.isRecovered && deps.master.mayLead,
     });
     this.migration = new TreeMigration(this.kernel, options.bundled.id);

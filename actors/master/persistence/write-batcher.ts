@@ -189,26 +189,30 @@ function run(effects: readonly (() => void)[]): void {
 
 /**
  * Splits writes into multis within the size limits, never inside a group. Leaves room for the
- * guard operations, and for `reserved`.
+ * guard operations, and for `reserved`. `weigh` says for how many operations a group counts.
  */
 export function* splitIntoMultis(
   groups: Iterable<WriteGroup>,
   multiOperationsMax: number = limits.multiOperations,
   reserved = { operations: 0, bytes: 0 },
+  weigh = (group: WriteGroup) => group.length,
 ): Generator<Write[]> {
   const operationsMax = multiOperationsMax - GUARD_OPERATIONS - reserved.operations;
   let operations: Write[] = [];
   let bytes = 0;
+  let count = 0;
   for (const group of groups) {
     const size = group.reduce((sum, write) => sum + estimateSize(write), 0);
-    const tooMany = operations.length + group.length > operationsMax;
+    const weight = weigh(group);
+    const tooMany = count + weight > operationsMax;
     if (operations.length > 0 && (tooMany || bytes + size > BATCHED_MULTI_BYTES - reserved.bytes)) {
       yield operations;
       operations = [];
-      bytes = 0;
+      bytes = count = 0;
     }
     operations.push(...group);
     bytes += size;
+    count += weight;
   }
   if (operations.length > 0) yield operations;
 }

@@ -110,8 +110,8 @@ function toPagePath(first: number): string {
 
 export interface UnwrittenReceipt {
   readonly receipt: Receipt;
-  /** The znode of the task that the request has created or named. */
-  readonly taskPath?: string | undefined;
+  /** The znode of the task that the request has created or named. Calls share theirs. */
+  taskPath?: string | undefined;
 }
 
 /** Appends the receipts of one leadership, and deletes old ones. */
@@ -145,16 +145,18 @@ export class ReceiptWriter {
     operationsMax: number = limits.multiOperations,
   ): Generator<WriteGroup> {
     const unwritten = new Set(items);
-    // Of several requests with one idempotency key, the first has created the task.
-    const byPath = new Map(items.toReversed().map((item) => [item.taskPath, item]));
+    const byPath = Map.groupBy(items, ({ taskPath }) => taskPath);
+    // A multi has room for as many receipts as operations.
+    const weigh = (group: WriteGroup) =>
+      group.reduce((sum, { path }) => sum + (byPath.get(path)?.length ?? 1), 0);
     const append = (some: readonly Item[]) => {
       written.push(...some);
       const receipts = some.map(({ receipt }) => receipt);
       return this.append(receipts, acl);
     };
-    for (const operations of splitIntoMultis(groups, operationsMax, RESERVED)) {
+    for (const operations of splitIntoMultis(groups, operationsMax, RESERVED, weigh)) {
       const own = operations
-        .map(({ path }) => byPath.get(path)!)
+        .flatMap(({ path }) => byPath.get(path) ?? [])
         .filter((item) => unwritten.delete(item));
       yield own.length === 0 ? operations : [...operations, append(own)];
     }

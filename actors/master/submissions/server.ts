@@ -34,12 +34,15 @@ export interface SubmissionServerDeps {
   readonly masterClock: Clock;
   readonly listener: SubmissionListener;
   readonly dispatcher: NatsDispatcher;
+  readonly getRecordPath: (taskId: TaskId) => string;
   /** True after recovery, while no other master can be the leader. */
   readonly mayServe: () => boolean;
 }
 
 interface Handled extends UnwrittenReceipt {
   readonly request: Retained;
+  /** The task that the request has created or named. */
+  readonly taskId?: TaskId;
 }
 
 const MESSAGE_CHARACTERS_MAX = 400;
@@ -127,6 +130,9 @@ export class SubmissionServer implements SubmissionSink {
       return concatWriteGroups([changes, this.enableReceipts(acl)]);
     }
     if (handled.length === 0) return concatWriteGroups([changes, writer.takeDeletions()]);
+    // Of several requests with one idempotency key, the first has created the task.
+    const creators = new Map(handled.toReversed().map((one) => [one.taskId, one]));
+    for (const [taskId, one] of creators) one.taskPath = taskId && this.deps.getRecordPath(taskId);
     const written: Handled[] = [];
     writes.afterCommit(() => this.onCommitted(written));
     return concatWriteGroups([
@@ -203,8 +209,7 @@ export class SubmissionServer implements SubmissionSink {
     const { taskId, state, number } = outcome.reply;
     const hasReply = request.reply !== undefined;
     const receipt: Receipt = hasReply ? [digest, [taskId, state, number]] : [digest];
-    const taskPath = this.writer && treePaths.task(taskId as TaskId);
-    this.handled.push({ request, receipt, taskPath });
+    this.handled.push({ request, receipt, taskId: taskId as TaskId });
     if (hasReply) dispatcher.afterCommit(() => dispatcher.answerSubmission(request, outcome.reply));
   }
 

@@ -333,6 +333,7 @@ export class FakeAgent {
       case 'promote':
         this.promoted.push(message.attemptId);
         return;
+      case 'calls':
       case 'challenge':
       case 'duplicate':
       case 'retiring':

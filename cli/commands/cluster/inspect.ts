@@ -10,7 +10,7 @@ import {
   parseInspectionTarget,
 } from '#protocol/cluster/inspection-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { didYouMean } from '#runtime/basics/suggest.ts';
+import { didYouMean } from '#protocol/core/suggest.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { parseInteger } from '../../core/arguments.ts';
 import { addClusterOptions } from '../../core/options.ts';

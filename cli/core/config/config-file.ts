@@ -6,8 +6,8 @@
 import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { didYouMean } from '#protocol/core/suggest.ts';
 import { getHomeDirectory } from '#runtime/auth/current-account.ts';
-import { didYouMean } from '#runtime/basics/suggest.ts';
 import { decodeText } from '#runtime/basics/user-text.ts';
 import { replaceFileSync } from '#runtime/storage/blocking-files.ts';
 import type { Config, ContextEntry } from './config-schema.ts';

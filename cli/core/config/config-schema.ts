@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { didYouMean } from '#runtime/basics/suggest.ts';
+import { didYouMean } from '#protocol/core/suggest.ts';
 import { CLUSTER_NAME, CLUSTER_NAME_EXPECTED } from '#runtime/nats/cluster-name.ts';
 import { findLoginProblem } from '#runtime/nats/login/address.ts';
 

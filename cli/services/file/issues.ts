@@ -1,5 +1,6 @@
 /** Finds the field and the advice for what is wrong with a service of a file. */
 import type { z } from 'zod';
+import { didYouMean } from '#protocol/core/suggest.ts';
 import { getTextKind, listStrings } from '#protocol/services/interpolation/fields.ts';
 import {
   listPlaceholders,
@@ -11,7 +12,6 @@ import { listReferences } from '#protocol/services/references.ts';
 import { serviceFields } from '#protocol/services/service-file.ts';
 import type { ServiceInput, ServiceSpec } from '#protocol/services/service-spec.ts';
 import { submitRequest } from '#protocol/tasks/task-request.ts';
-import { didYouMean } from '#runtime/basics/suggest.ts';
 import { type FieldIssue, listFields } from '../../tasks/jobs/document.ts';
 
 /** Advice for the fields that users know from tasks, or from other systems. */

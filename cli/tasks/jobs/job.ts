@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { limits } from '#protocol/core/limits.ts';
+import { didYouMean } from '#protocol/core/suggest.ts';
 import { weighRepeated } from '#protocol/tasks/dependency-weight.ts';
 import {
   buildJobFileSchema,
@@ -16,7 +17,6 @@ import {
   localSourceFields,
 } from '#protocol/tasks/job-file.ts';
 import { type Dependency, type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
-import { didYouMean } from '#runtime/basics/suggest.ts';
 import { chooseSourceFields, type SourceFields, withPlaceholderId } from '../../sources/fields.ts';
 import { readLocalFile } from '../options/submit-environment.ts';
 import { badArgument, formatIssue, listFields, parseFields, readText } from './document.ts';

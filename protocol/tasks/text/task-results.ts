@@ -11,7 +11,7 @@ export function isReportTruncated({ report, reportTruncated }: Report): boolean 
   return Buffer.byteLength(report) >= limits.reportBytes - BYTE_ORDER_MARK_BYTES;
 }
 
-/** The result takes at most 161 KiB as JSON. The caller checks who may read it. */
+/** The result takes at most 161 KiB as JSON, or 320 KiB for a call. The caller checks who may read it. */
 export function toTaskResult({
   request: { labels },
   attempt,
@@ -21,6 +21,8 @@ export function toTaskResult({
     report: attempt?.report,
     reportTruncated: attempt && isReportTruncated(attempt),
     reportAltered: attempt?.reportAltered,
+    result: attempt?.result,
+    error: attempt?.error,
     ...(isTooLarge ? { omitted: ['labels'] } : { labels }),
   };
 }

@@ -3,6 +3,7 @@
 import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { TimeSlicer } from '#actors/core/time-slicer.ts';
 import type { TaskIo } from '../actions/task-io.ts';
+import type { CallDispatcher } from '../calls/dispatcher.ts';
 import type { WaitRegistry } from '../completion/waits.ts';
 import type { CronScheduler } from '../cron/schedules.ts';
 import type { EndRequests } from '../ends/requests.ts';
@@ -13,8 +14,10 @@ import type { TaskEventPublisher } from '../lifecycle/events.ts';
 import type { MetricsCollector } from '../lifecycle/metrics.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import type { SearchService } from '../search/search-service.ts';
+import type { FunctionStore } from '../store/function-store.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import type { Admission } from '../submit/admission.ts';
+import type { CallSubmitter } from '../submit/calls.ts';
 import type { TaskDirectories } from '../submit/directories.ts';
 import type { SourceLookup } from '../submit/sources.ts';
 
@@ -37,4 +40,9 @@ export interface TaskComponents {
   readonly uses: UseTracker;
   readonly archiver: Archiver;
   readonly health: HistoryHealth;
+  readonly functions: FunctionStore;
+  readonly calls: CallDispatcher;
+  readonly callSubmitter: CallSubmitter;
+  /** Counts the submissions. Throws TOO_MANY_REQUESTS. */
+  rejectIfOverloaded(submissions?: number): void;
 }

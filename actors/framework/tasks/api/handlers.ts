@@ -12,7 +12,6 @@ import type {
 import { parseJoinedHost } from '#protocol/agents/agent-ids.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
-import { limits } from '#protocol/core/limits.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
@@ -31,8 +30,10 @@ import {
 } from '../actions/retry.ts';
 import { signalTask } from '../actions/signal.ts';
 import { suspendTask } from '../actions/suspend.ts';
+import { explainCall } from '../calls/explain.ts';
 import { grantOutput, grantTaskFiles, listInputs, requireTaskOnHost } from '../files/files.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
+import type { Call } from '../model/calls.ts';
 import { deriveTaskId } from '../model/identity.ts';
 import { applyChanges } from '../model/request.ts';
 import type { SealedRequest, Submission } from '../model/submission.ts';
@@ -67,18 +68,19 @@ export function createTaskHandlers(
   Exclude<
     BundledEndpoint,
     | EndpointsIn<'cron' | 'service' | 'config' | 'secret'>
+    | 'task.submitCalls'
+    | 'task.functions'
     | 'agent.request.task'
     | 'agent.request.images'
   >
 > {
-  const { taskStore, lifecycle, metricsCollector, output, directories, deps, archiver, health } =
-    framework;
+  const { taskStore, lifecycle, output, directories, deps, archiver, health } = framework;
   const { clock, random } = deps.ports;
   const { leases } = lifecycle;
-  const { admission, uses } = framework;
+  const { admission, uses, callSubmitter } = framework;
   const { launches, getTimeLimits, getDefaultMemory, getRecordBytesMax } = deps;
   const actionDeps = { admission, clock, lifecycle, taskStore, getTimeLimits, getDefaultMemory };
-  const submitDeps = { ...actionDeps, random, getRecordBytesMax };
+  const submitDeps = { ...actionDeps, callSubmitter, random, getRecordBytesMax };
   const submit = (entrance: Entrance, submission: Submission, caller: Caller) => {
     const { owner, request } = submission;
     const archived = health.findKeyRecord(request.idempotencyKey, owner);
@@ -116,14 +118,6 @@ export function createTaskHandlers(
     getCredentialVersion: deps.getCredentialVersion,
     getVolumeId: deps.getVolumeId,
   };
-  const rejectIfOverloaded = () => {
-    if (deps.backlog() >= limits.operationsWaiting)
-      throw new MesozooError(
-        'TOO_MANY_REQUESTS',
-        'too many writes are waiting for the quorum: try again later',
-      );
-    metricsCollector.count('submissions');
-  };
   /** Both throw NO_TASK or NOT_ALLOWED. */
   const findAccessible = (caller: Caller, taskId: string) =>
     requireProcessAccess(caller, findTask(taskStore, taskId));
@@ -137,6 +131,8 @@ export function createTaskHandlers(
       lifecycle.arrays.createEarly(requireControl(caller, array), Number(index));
     return findControllable(caller, taskId);
   };
+  const describeCall = (task: Call) =>
+    explainCall(framework.calls, framework.functions, clock, task);
   const toStateReply = ({ id, chart }: Task) => ({ taskId: id, state: chart.state });
   /** For an action that reaches the elements of an array in slices. */
   const replyAfterElements = <Request>(
@@ -151,6 +147,12 @@ export function createTaskHandlers(
     'task.submit': {
       handle: (body, { caller, trace, holdCause, respond, refuse }) => {
         const owner = caller.name;
+        // A call has no command, directory or secrets.
+        if (body.function !== undefined) {
+          framework.rejectIfOverloaded();
+          const call = { request: body, owner, trace, holdCause };
+          return leases.refresh([call], () => respond(submit('submit', call, caller)), refuse);
+        }
         const written = quotePlaceholders(body as TaskRequest);
         const bracesWarning = checkUnreplacedBraces(written);
         const { idempotencyKey: key } = written;
@@ -164,7 +166,7 @@ export function createTaskHandlers(
           : resolveSourceOf({ request: written, owner }, framework.lookUpSource);
         // A request that will be refused must not probe a directory or store secrets first.
         admission.admit(isRepeat ? 'repeat' : 'submit', { request, owner }, caller);
-        rejectIfOverloaded();
+        framework.rejectIfOverloaded();
         const sealAndSubmit = (found?: DirectoryResult, directoryWarning?: string) => {
           const warning = [directoryWarning, bracesWarning].filter(Boolean).join('; ');
           requireDirectoryFound(request.cwd, found);
@@ -234,7 +236,7 @@ export function createTaskHandlers(
     }),
     'task.retry': {
       handle: (request, { caller, respond, refuse }) => {
-        rejectIfOverloaded();
+        framework.rejectIfOverloaded();
         retryTask(
           createRetryDeps(caller, refuse),
           findTask(taskStore, request.taskId),
@@ -261,7 +263,7 @@ export function createTaskHandlers(
             refuse,
           );
         }
-        rejectIfOverloaded();
+        framework.rejectIfOverloaded();
         const retryDeps = createRetryDeps(caller, refuse);
         // A filter uses the history's SQL indexes, which spares loading the search's index.
         if (search === undefined)
@@ -337,7 +339,10 @@ export function createTaskHandlers(
         ),
     },
     'task.explain': ({ taskId }, caller) =>
-      explainTask({ taskStore, launches, clock, caller, uses }, findTask(taskStore, taskId)),
+      explainTask(
+        { taskStore, launches, clock, caller, uses, explainCall: describeCall },
+        findTask(taskStore, taskId),
+      ),
     'task.wait': {
       handle: (request, { caller, respond, refuse }) =>
         framework.waits.add(request, caller, respond, refuse),

@@ -20,8 +20,7 @@ export function acceptTaskNumbers<Handlers extends object>(
   taskStore: TaskStore,
   handlers: Handlers,
 ): Handlers {
-  const resolve = (request: References) =>
-    replaceNumbers(request, (text) => resolveTaskId(taskStore, text));
+  const resolve = (request: References) => resolveTaskNumbers(taskStore, request);
   const wrap = (handler: Handler<References, unknown>): typeof handler =>
     typeof handler === 'function'
       ? (request, caller) => handler(resolve(request), caller)
@@ -29,6 +28,13 @@ export function acceptTaskNumbers<Handlers extends object>(
   return Object.fromEntries(
     Object.entries(handlers).map(([name, handler]) => [name, wrap(handler)]),
   ) as Handlers;
+}
+
+export function resolveTaskNumbers<Request extends References>(
+  taskStore: TaskStore,
+  request: Request,
+): Request {
+  return replaceNumbers(request, (text) => resolveTaskId(taskStore, text)) as Request;
 }
 
 /**

@@ -5,6 +5,7 @@ import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
 import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
+import type { Task } from '../model/task.ts';
 
 /** Messages are truncated so that all summaries of one `wait` reply fit into a NATS message. */
 const MESSAGE_CHARACTERS_MAX = 300;
@@ -34,18 +35,45 @@ export function toSummaryWithResult(view: TaskView): TaskSummary {
   return isFinal(view.state) && !view.redacted ? { ...summary, ...toTaskResult(view) } : summary;
 }
 
-/** Limits the reports and labels in one `wait` reply. Those of the first task always fit. */
-export class ResultBudget {
-  private bytesLeft = limits.waitResultBytes;
+/** Like `toSummaryWithResult`, for those who may read the call. It spares decoding the input. */
+export function toCallSummary(task: Task): TaskSummary {
+  const { id: taskId, order: number, request, chart, attempts, attempt, endedAtMs, reason } = task;
+  const { name, labels } = request;
+  const { state } = chart;
+  const message = task.message?.slice(0, MESSAGE_CHARACTERS_MAX);
+  if (!chart.isFinal) return { taskId, number, name, state, attempts, reason, message };
+  const { result, error } = attempt ?? {};
+  return {
+    taskId,
+    number,
+    name,
+    state,
+    attempts,
+    endedAtMs,
+    reason,
+    message,
+    result,
+    error,
+    labels,
+  };
+}
 
-  /** Returns the summary, or one that names its report and labels in `omitted`. */
+const BUDGETED_FIELDS = ['report', 'labels', 'result', 'error'] as const;
+
+/** Limits the reports, results and labels in one `wait` reply. Those of the first task always fit. */
+export class ResultBudget {
+  private bytesLeft: number = limits.waitResultBytes;
+
+  /** Returns the summary, or one that names those fields in `omitted`. */
   admit(summary: TaskSummary): TaskSummary {
-    const { report, labels, omitted = [], ...rest } = summary;
-    if (report === undefined && labels === undefined) return summary;
+    const fields = BUDGETED_FIELDS.filter((field) => summary[field] !== undefined);
+    if (fields.length === 0) return summary;
+    const isFirst = this.bytesLeft === limits.waitResultBytes;
     if (this.bytesLeft >= 0)
-      this.bytesLeft -= Buffer.byteLength(JSON.stringify({ report, labels }));
-    if (this.bytesLeft >= 0) return summary;
-    const fields = (['report', 'labels'] as const).filter((field) => summary[field] !== undefined);
+      for (const field of fields)
+        this.bytesLeft -= Buffer.byteLength(JSON.stringify(summary[field]));
+    if (this.bytesLeft >= 0 || isFirst) return summary;
+    const { report, labels, result, error, omitted = [], ...rest } = summary;
     return { ...rest, omitted: [...fields, ...omitted] };
   }
 }

@@ -17,13 +17,14 @@ import { toTaskResult } from '#protocol/tasks/text/task-results.ts';
 import type { Task } from '../model/task.ts';
 import { mayControlTask, toAuthorizedView } from '../queries/authorization.ts';
 import type { TaskStore } from '../store/task-store.ts';
-import { ResultBudget, toSummaryWithResult } from './summary.ts';
+import { ResultBudget, toCallSummary, toSummaryWithResult } from './summary.ts';
 
 interface Wait {
   readonly caller: Caller;
   /** The last known summaries. An ended task may be archived before the others end. */
   readonly tasks: Map<string, TaskSummary>;
   readonly budget: ResultBudget;
+  readonly onlyEnded: boolean;
   /** The number of tasks that must still end. */
   missing: number;
   /** The deadline, in monotonic time. */
@@ -54,6 +55,8 @@ export class WaitRegistry {
    * causes no event.
    */
   private readonly uncreated = new Set<string>();
+  /** Waits that are answered at the end of the turn, with all tasks that have ended by then. */
+  private readonly due = new Set<Wait>();
   private readonly waitCounts = new OwnerCounts();
   private readonly awaitedCounts = new OwnerCounts();
 
@@ -64,7 +67,7 @@ export class WaitRegistry {
 
   /** Replies exactly once, immediately or later. Throws TOO_MANY_REQUESTS, and as `findTask`. */
   add(
-    { taskIds, any, timeoutSeconds }: z.output<typeof taskRequests.wait>,
+    { taskIds, any, onlyEnded = false, timeoutSeconds }: z.output<typeof taskRequests.wait>,
     caller: Caller,
     respond: Wait['respond'],
     refuse: Wait['refuse'],
@@ -79,14 +82,14 @@ export class WaitRegistry {
     const pending = [...tasks.values()].filter(({ state }) => !isFinal(state));
     const missing = any ? Number(pending.length === tasks.size) : pending.length;
     if (missing === 0 || timeoutSeconds === 0) {
-      respond({ ended: missing === 0, tasks: [...tasks.values()] });
+      respond({ ended: missing === 0, tasks: selectReplied([...tasks.values()], onlyEnded) });
       return;
     }
     const holder = toHolder(caller);
     waitLimit.require(this.waitCounts, holder);
     awaitedLimit.require(this.awaitedCounts, holder, tasks.size);
     const untilMs = this.clock.monotonicMs() + timeoutSeconds * 1000;
-    const wait = { caller, tasks, budget, missing, untilMs, respond, refuse };
+    const wait = { caller, tasks, budget, onlyEnded, missing, untilMs, respond, refuse };
     this.waits.add(wait);
     this.waitCounts.add(caller.name, 1);
     this.awaitedCounts.add(caller.name, tasks.size);
@@ -98,8 +101,12 @@ export class WaitRegistry {
 
   /** Called for every task that ends. */
   onTaskEnded(task: Task): void {
-    if (this.byTask.has(task.id))
-      this.notify(task.id, (caller) => toSummaryWithResult(toAuthorizedView(caller, task)));
+    if (this.byTask.has(task.id)) this.notify(task.id, (caller) => summarize(caller, task));
+  }
+
+  /** Call at the end of each turn. */
+  answerDue(): void {
+    for (const wait of this.due) this.reply(wait);
   }
 
   /** Must run before old tasks are archived. */
@@ -129,22 +136,25 @@ export class WaitRegistry {
     this.byTask.delete(taskId);
     for (const wait of waits) {
       wait.tasks.set(taskId, wait.budget.admit(summaryFor(wait.caller)));
-      if (--wait.missing === 0) this.reply(wait);
+      if (--wait.missing > 0) continue;
+      if (wait.onlyEnded) this.due.add(wait);
+      else this.reply(wait);
     }
   }
 
   private reply(wait: Wait): void {
     this.remove(wait);
     const tasks = [...wait.tasks.values()].map((seen) =>
-      isFinal(seen.state)
+      isFinal(seen.state) || wait.onlyEnded
         ? seen
         : wait.budget.admit(this.getSummary(seen.taskId, wait.caller) ?? seen),
     );
-    wait.respond({ ended: wait.missing === 0, tasks });
+    wait.respond({ ended: wait.missing <= 0, tasks: selectReplied(tasks, wait.onlyEnded) });
   }
 
   private remove(wait: Wait): void {
     this.waits.delete(wait);
+    this.due.delete(wait);
     this.waitCounts.add(wait.caller.name, -1);
     this.awaitedCounts.add(wait.caller.name, -wait.tasks.size);
     for (const id of wait.tasks.keys()) {
@@ -155,9 +165,7 @@ export class WaitRegistry {
 
   private getSummary(taskId: string, caller: Caller, found?: Task): TaskSummary | undefined {
     const task = found ?? this.taskStore.findIfReadable(taskId as TaskId);
-    return task === undefined
-      ? this.getElementSummary(taskId, caller)
-      : toSummaryWithResult(toAuthorizedView(caller, task));
+    return task === undefined ? this.getElementSummary(taskId, caller) : summarize(caller, task);
   }
 
   /** Derives the summary of an element that has no task record from the progress of its array. */
@@ -176,4 +184,19 @@ export class WaitRegistry {
     const isDropped = state === 'TASK_FINISHED' && array.request.keepsReport;
     return { ...summary, ...toTaskResult(array), ...(isDropped && { reportTruncated: true }) };
   }
+}
+
+function summarize(caller: Caller, task: Task): TaskSummary {
+  return task.call !== undefined && mayControlTask(caller, task)
+    ? toCallSummary(task)
+    : toSummaryWithResult(toAuthorizedView(caller, task));
+}
+
+function selectReplied(tasks: TaskSummary[], onlyEnded: boolean): TaskSummary[] {
+  if (!onlyEnded) return tasks;
+  return tasks.filter(({ state, omitted }) => isFinal(state) && !omitted?.some(isCallOutcome));
+}
+
+function isCallOutcome(field: string): boolean {
+  return field === 'result' || field === 'error';
 }

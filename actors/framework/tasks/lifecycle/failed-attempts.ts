@@ -148,6 +148,7 @@ export class FailedAttempts {
   }
 
   private onTaskChanged(task: Task): void {
+    if (task.call !== undefined) return;
     const { clock, launches } = this.deps;
     const { owner, chart, attempt, failedOn } = task;
     if (failedOn !== undefined && chart.value === 'queued')

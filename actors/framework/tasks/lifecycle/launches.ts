@@ -4,9 +4,9 @@ import { nanoseconds } from '../../sdk/task-info.ts';
 import { type Attempt, getKillGraceMs, type Rank, type Task } from '../model/task.ts';
 import { isLive } from './statuses.ts';
 
-/** Returns the task's attempt, or the ranks of a gang, unless they have ended. */
-export function listLaunched({ chart, attempt }: Task): readonly (Attempt | Rank)[] {
-  if (!chart.isActive || attempt === undefined) return [];
+/** Returns the task's attempt, or the ranks of a gang, unless they have ended. A call has no launch. */
+export function listLaunched({ chart, attempt, call }: Task): readonly (Attempt | Rank)[] {
+  if (!chart.isActive || attempt === undefined || call !== undefined) return [];
   return attempt.ranks?.filter(isLive) ?? [attempt];
 }
 

@@ -7,12 +7,13 @@ import type { CoordClient } from '#actors/client/contract.ts';
 import type { LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
 import { InspectedCollection } from '#actors/core/inspected-collection.ts';
-import type { Clock } from '#actors/ports/actor.ts';
+import type { Clock, Random } from '#actors/ports/actor.ts';
 import type { Inspection } from '#actors/ports/inspection.ts';
 import { taskMachine } from '#machines/scheduling/task.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import { type Call, isCall } from '../model/calls.ts';
 import {
   createTaskChart,
   type TaskAction,
@@ -51,15 +52,28 @@ import { TimerQueue } from './timer-queue.ts';
 export interface LifecycleDeps {
   readonly slicer: CommitSlicer;
   readonly clock: Clock;
+  readonly random: Random;
   readonly client: Pick<CoordClient, 'request'>;
   readonly taskStore: TaskStore;
   readonly metrics: MetricsCollector;
   readonly launches: LaunchHost;
   readonly requests: ResourceRequests;
+  readonly calls: CallRunner;
   readonly events: TaskEventPublisher;
   readonly ends: { add(task: Task): void };
   readonly observer: TaskObserver;
   readonly inspection?: Inspection | undefined;
+}
+
+/** Runs the attempts of calls, which need neither resources nor a launch. */
+export interface CallRunner {
+  enqueue(task: Call): void;
+  dequeue(task: Call): void;
+  /** A repeated call sets a new end of the grace period. */
+  abort(task: Call): void;
+  isUnreachable(task: Call): boolean;
+  /** Ends the attempt at once, although it may still run. */
+  giveUp(task: Call): void;
 }
 
 /** Lets the layers above the lifecycle (output, webhooks, cron, waits) react to tasks. */
@@ -273,7 +287,9 @@ export class TaskLifecycle implements TaskTransitions {
 
   /** Gives up those launches of a killed or requeued batch task that are unreachable now. */
   endUnreachableWait(task: Task): void {
-    for (const { attemptId } of listLaunched(task)) this.deps.launches.giveUp(attemptId);
+    const { calls, launches } = this.deps;
+    if (isCall(task) && calls.isUnreachable(task)) calls.giveUp(task);
+    for (const { attemptId } of listLaunched(task)) launches.giveUp(attemptId);
   }
 
   /** Fires the deadlines, begin times, retries and lease checks that are due. */
@@ -335,17 +351,18 @@ export class TaskLifecycle implements TaskTransitions {
         this.enqueue(task);
         return;
       case 'dequeue':
-        deps.requests.dequeue(task);
+        if (isCall(task)) deps.calls.dequeue(task);
+        else deps.requests.dequeue(task);
         return;
       case 'scheduleRetry':
-        this.scheduleRetry(task, getRejectionDelayMs(task) ?? getRetryDelayMs(task));
+        this.scheduleRetry(task, getRejectionDelayMs(task) ?? this.chooseRetryDelayMs(task));
         return;
       case 'cancelRetry':
         this.retries.set(task, undefined);
         task.retryAtMs = undefined;
         return;
       case 'killAttempt':
-        if (task.array === undefined) killLaunches(this.deps.launches, task);
+        if (task.array === undefined) this.killAttempt(task);
         else this.stopArray(task);
         return;
       case 'freeResources':
@@ -364,13 +381,27 @@ export class TaskLifecycle implements TaskTransitions {
   private enqueue(task: Task): void {
     if (task.array !== undefined) this.arrays.advance(task);
     else if (task.element?.array.array?.parked.has(task)) this.arrays.onParkedQueued(task);
+    else if (isCall(task)) this.deps.calls.enqueue(task);
     else this.deps.requests.enqueue(task);
+  }
+
+  private killAttempt(task: Task): void {
+    if (isCall(task)) this.deps.calls.abort(task);
+    else killLaunches(this.deps.launches, task);
+  }
+
+  /** Jitter spreads the retries of tasks that have failed together. It spares a delay that was asked for. */
+  private chooseRetryDelayMs(task: Task): number {
+    const { jitter } = task.request.retry;
+    const delayMs = getRetryDelayMs(task);
+    if (!jitter || task.attempt?.retryAfterMs !== undefined) return delayMs;
+    return Math.round(delayMs * (1 - jitter * this.deps.random.next()));
   }
 
   private shortenKill(task: Task, graceMs: number): void {
     task.attempt!.killGraceMs = graceMs;
     this.deps.taskStore.changed(task, task.chart.state);
-    killLaunches(this.deps.launches, task);
+    this.killAttempt(task);
   }
 
   private stopArray(array: Task): void {
@@ -417,7 +448,10 @@ export class TaskLifecycle implements TaskTransitions {
       task.signal = details.signal;
       this.deps.ends.add(task);
     }
-    this.deps.events.publishState(task, details, attemptId);
+    // These two events would cost more than the rest of a short call, and its reply implies them.
+    const isImplied = task.attempts === 0 ? state === 'TASK_QUEUED' : state === 'TASK_STAGING';
+    if (task.call === undefined || !isImplied)
+      this.deps.events.publishState(task, details, attemptId);
   }
 }
 

@@ -18,8 +18,15 @@ export function recordEarlierAttempt(task: Task): void {
   const { attempt, earlier } = task;
   if (attempt === undefined) return;
   const limit = Math.ceil(EARLIER_ATTEMPTS_MAX / (attempt.ranks?.length ?? 1));
-  const attempts = [...(earlier?.attempts ?? []), toAttemptView(attempt)].slice(-limit);
+  const older = earlier?.attempts.map(withoutCallOutcome) ?? [];
+  const { result, ...last } = toAttemptView(attempt);
+  const attempts = [...older, last].slice(-limit);
   task.earlier = { attempts: dropOldReports(attempts), spent: sumSpent(task) };
+}
+
+/** The task's `history` still has the beginning of the error's message. */
+function withoutCallOutcome({ error, progress, ...attempt }: AttemptView): AttemptView {
+  return attempt;
 }
 
 /** Keeps the most recent reports that together take no more space than one report may. */
@@ -64,6 +71,6 @@ export function sumSpent({ attempt, earlier }: Pick<Task, 'attempt' | 'earlier'>
 }
 
 export function toAttemptView(attempt: Attempt): AttemptView {
-  const { killGraceMs, firstFailure, loss, series, ...view } = attempt;
+  const { killGraceMs, firstFailure, loss, series, sequence, retryAfterMs, ...view } = attempt;
   return view.report === undefined ? view : { ...view, reportTruncated: isReportTruncated(view) };
 }

@@ -2,6 +2,7 @@
  * Task ids, attempt ids and request digests. A task id is derived from the idempotency key if there
  * is one, otherwise from the name.
  */
+
 import { createHash } from 'node:crypto';
 import type { Random } from '#actors/ports/actor.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
@@ -9,6 +10,7 @@ import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import type { AttemptId, TaskId } from '#protocol/core/ids.ts';
 import { AUTOMATIC_KEY_PREFIX } from '#protocol/tasks/history-api.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import { withInput } from './calls.ts';
 import type { Task } from './task.ts';
 
 /** Matches a task's number or id, and an optional index of an element. */
@@ -81,8 +83,13 @@ export function hashRequest({
   request,
   changed,
   payload,
-}: Pick<Task, 'request' | 'changed' | 'payload'>): string {
-  const all = serializeComparable(changed?.from ?? request) + toCanonicalJson(payload?.files ?? []);
+  call,
+}: Pick<Task, 'request' | 'changed' | 'payload' | 'call'>): string {
+  // The other fields of a call may come from its function, and change with a deployment.
+  const all =
+    request.function === undefined
+      ? serializeComparable(changed?.from ?? request) + toCanonicalJson(payload?.files ?? [])
+      : toCanonicalJson({ function: request.function, input: withInput({ request, call }).input });
   return createHash('sha256').update(all).digest('base64url').slice(0, 22);
 }
 

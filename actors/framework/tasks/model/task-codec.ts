@@ -22,7 +22,7 @@ import { type TaskPhase, taskChart } from './chart.ts';
 import { applyChanges, buildElementRequest } from './request.ts';
 import { shareDependencies } from './shared-dependencies.ts';
 import type { SealedPayload } from './submission.ts';
-import type { ArrayElement, StoredTaskFields, Task } from './task.ts';
+import type { ArrayElement, CallState, StoredTaskFields, Task } from './task.ts';
 
 /** The data of `/mesozoo/tasks/<bucket>/<id>`, written once. */
 export interface TaskNode {
@@ -151,6 +151,8 @@ export function toStateNode(task: Task): TaskStateNode {
     holdCause: task.holdCause,
     directoryAgents: task.directoryMarker === undefined ? undefined : task.directoryAgents,
     priorityMax: task.priorityMax,
+    runsAlone: task.runsAlone,
+    outputs: task.outputs,
     attempt: task.attempt,
     earlier: task.earlier,
     givenUp: task.givenUp,
@@ -201,6 +203,7 @@ export function restoreTask(
   node: TaskNode,
   state: TaskStateNode | undefined,
   array: Task | undefined,
+  call?: CallState,
 ): Task {
   const { order, submittedAtMs, element, payload, directoryAgents } = node;
   const request =
@@ -216,6 +219,7 @@ export function restoreTask(
     changed: stored.changes && { from: request, changes: stored.changes },
     array: request.array && new ArrayProgress(request, stored.array),
     element: array && { ...element!, array },
+    call,
     payload,
     trace: node.trace && parseTraceContext(node.trace.traceparent, node.trace.tracestate),
     directoryAgents: stored.directoryAgents ?? directoryAgents,
@@ -232,6 +236,8 @@ export function restoreTask(
     heldBy: stored.heldBy,
     holdCause: stored.holdCause,
     priorityMax: stored.priorityMax,
+    runsAlone: stored.runsAlone,
+    outputs: stored.outputs,
     attempt: stored.attempt,
     earlier: stored.earlier,
     givenUp: stored.givenUp,

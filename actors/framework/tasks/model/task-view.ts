@@ -3,6 +3,7 @@
 import { maskUrisOf } from '#protocol/tasks/spec/uris.ts';
 import type { AttemptView, TaskView } from '#protocol/tasks/task-views.ts';
 import { toArrayView } from './array-progress.ts';
+import { withInput } from './calls.ts';
 import { toAttemptView } from './earlier-attempts.ts';
 import { findRequeue } from './requeues.ts';
 import { toPayloadView } from './submission.ts';
@@ -11,7 +12,7 @@ import { getHoldCause, getSubmittedTask, type Task } from './task.ts';
 /** Uses no spread, which makes building the object several times slower. */
 export function toTaskView(task: Task): TaskView {
   const { chart } = task;
-  const request = maskUrisOf(task.request);
+  const request = task.call ? toCallRequestView(task) : maskUrisOf(task.request);
   const { trace } = getSubmittedTask(task);
   const notification = chart.isFinal ? task.notification : ({ state: 'waiting' } as const);
   return {
@@ -47,6 +48,11 @@ export function toTaskView(task: Task): TaskView {
     history: task.history,
     array: task.array && toArrayView(task.array),
   };
+}
+
+function toCallRequestView(task: Task): TaskView['request'] {
+  const { retentionSeconds, throttle, ...request } = withInput(task);
+  return throttle?.owner === undefined ? { ...request, throttle } : request;
 }
 
 function withRequeue(task: Task, view: AttemptView, number: number): AttemptView {

@@ -3,6 +3,7 @@
 import type { LaunchRecord, UnannouncedLoss } from '#actors/client/system/launch-host.ts';
 import type { AgentId, AttemptId, TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
+import type { CallError, Printed } from '#protocol/tasks/calls/worker-messages.ts';
 import type { Spent } from '#protocol/tasks/history-api.ts';
 import type { HoldCause } from '#protocol/tasks/hold-causes.ts';
 import type { NotificationView } from '#protocol/tasks/task-completion.ts';
@@ -44,6 +45,47 @@ export interface Attempt extends AttemptView {
   loss?: UnannouncedLoss;
   /** For a prefetched attempt: the first attempt of its series, whose allocation it uses. */
   readonly series?: AttemptId;
+  /** For a call: its number among the attempts that its `worker` has been given. */
+  readonly sequence?: number;
+  result?: unknown;
+  error?: CallError | undefined;
+  progress?: unknown;
+  /** The delay that the function has asked for, in place of that of `retry`. */
+  retryAfterMs?: number | undefined;
+}
+
+/** The end of what a call has printed in one attempt. */
+export interface CallOutput {
+  /** From 1. */
+  readonly attempt: number;
+  readonly stdout?: Printed | undefined;
+  readonly stderr?: Printed | undefined;
+}
+
+/** A znode with the rows of many calls (store/segment-log.ts). */
+export interface Segment {
+  readonly serial: number;
+  /** In characters, before compression. */
+  length: number;
+  /** The calls of which it has a full row. */
+  readonly numbers: number[];
+  /** How many of those are the latest full row of a call that is still in the tree. */
+  neededRows: number;
+}
+
+/** What a task has if it is a call of a function. */
+export interface CallState {
+  /** The request that it shares with other calls. Its own has its keys too. */
+  readonly template: TaskRequest;
+  /** As JSON, which takes less memory than a value. The request lacks it. */
+  readonly input: string | undefined;
+  /** The segment with its latest full row, and that row's length. Undefined until it is written. */
+  segment: Segment | undefined;
+  storedLength: number;
+  /** It was submitted together with the previous call, and must be committed with it. */
+  readonly continuesRequest?: boolean;
+  /** Set while it waits for a slot: the priority with which it was queued. */
+  queuedWith?: number | undefined;
 }
 
 /**
@@ -89,6 +131,10 @@ export interface StoredTaskFields {
   holderRestarts?: number;
   /** The message for the final state, once the task is being killed because its lease has ended. */
   leaseEnd?: string;
+  /** A worker has died while this call ran, so its further attempts get a worker to themselves. */
+  runsAlone?: true | undefined;
+  /** For a call: of its last attempts that have printed something, oldest first. */
+  outputs?: readonly CallOutput[] | undefined;
   attempt?: Attempt;
   earlier?: EarlierAttempts;
   /**
@@ -140,6 +186,8 @@ export interface Task extends StoredTaskFields {
   readonly array?: ArrayProgress | undefined;
   /** Set if this task is an element of an array. */
   readonly element?: ArrayElement | undefined;
+  /** Set if this task is a call. */
+  readonly call?: CallState | undefined;
   readonly history: HistoryEntry[];
 
   // The remaining fields are not persisted.
@@ -170,7 +218,8 @@ export function getKillGraceMs(task: Task): number {
 }
 
 /** Returns the delay before the next attempt. Attempts that were refunded do not lengthen it. */
-export function getRetryDelayMs({ request: { retry }, chart }: Task): number {
+export function getRetryDelayMs({ request: { retry }, chart, attempt }: Task): number {
+  if (attempt?.retryAfterMs !== undefined) return attempt.retryAfterMs;
   const { delaySeconds, backoffFactor = 1, maxDelaySeconds = limits.retryDelaySeconds } = retry;
   const earlierRetries = Math.max(0, retry.attempts - chart.context.attemptsLeft - 1);
   return 1000 * Math.min(delaySeconds * backoffFactor ** earlierRetries, maxDelaySeconds);

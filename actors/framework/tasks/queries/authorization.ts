@@ -90,6 +90,7 @@ export function redactRequest(request: TaskRequest): TaskRequest {
   const instance = getInstanceIndex(request);
   return {
     name,
+    function: request.function,
     queue,
     priority,
     resources,
@@ -122,7 +123,8 @@ export function redactRequest(request: TaskRequest): TaskRequest {
 }
 
 function withoutMessages(view: AttemptView): AttemptView {
-  const { checkMessage, report, reportTruncated, reportAltered, ranks, ...attempt } = view;
+  const { result, error, progress, ...others } = view;
+  const { checkMessage, report, reportTruncated, reportAltered, ranks, ...attempt } = others;
   const requeue = view.requeue && { ...view.requeue, message: undefined };
   return { ...attempt, requeue, ranks: ranks?.map(({ checkMessage: _, ...rank }) => rank) };
 }

@@ -15,6 +15,7 @@ import { findProducers } from '../files/files.ts';
 import { listPrerequisites } from '../lifecycle/prerequisites.ts';
 import { formatMissingDirectory } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
+import { type Call, isCall } from '../model/calls.ts';
 import { formatChecks } from '../model/checks.ts';
 import { describeRequeueLimit, findRequeue } from '../model/requeues.ts';
 import { hasBorrowed } from '../model/revocable.ts';
@@ -35,6 +36,8 @@ export interface ExplainDeps {
   readonly clock: Clock;
   readonly caller: Caller;
   readonly uses?: { hasLostArtifacts(task: Task): boolean } | undefined;
+  /** Without it, a call's explanation has only its state. */
+  readonly explainCall?: (task: Call) => Explanation | undefined;
   /** Skips computing the queue position, which is expensive. */
   readonly skipQueuePosition?: boolean;
 }
@@ -95,6 +98,7 @@ function explainCurrentState(deps: ExplainDeps, task: Task): ExplainReply {
     state: chart.state,
     ...(mayControl && directory && { directory }),
   };
+  if (isCall(task)) return { ...common, ...known, ...deps.explainCall?.(task) };
   const unreachableRank = task.attempt?.ranks?.find(({ state }) => state === 'TASK_UNREACHABLE');
   const reply =
     task.chart.value === 'queued'

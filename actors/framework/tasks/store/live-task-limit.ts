@@ -24,13 +24,29 @@ const dependencyLimit = new SharedLimit({
   remedy: 'try again when some have ended, or depend on an array instead of many tasks',
 });
 
+const liveCallLimit = new SharedLimit({
+  what: 'waiting or running calls',
+  limit: limits.callsLive,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'try again when some have ended',
+});
+const inputLimit = new SharedLimit({
+  what: 'bytes in the inputs of waiting or running calls',
+  limit: limits.callInputBytesLive,
+  code: 'TOO_MANY_REQUESTS',
+  remedy: 'try again when some have ended, or pass addresses instead of data',
+});
+
 export class LiveTaskLimit {
   /** The sets of secrets that live tasks use, by id. */
   readonly secretSets = new Map<string, { readonly owner: string; readonly tasks: number }>();
   readonly withNamedSecrets = new Set<Task>();
   /** The number of live tasks that have each source, by its id and owner. */
   readonly sources = new Map<string, SourceName & { readonly tasks: number }>();
+  /** Without calls. */
   readonly counts = new OwnerCounts();
+  readonly calls = new OwnerCounts();
+  private readonly inputBytes = new OwnerCounts();
   private readonly dependencies = new DependencyCounts();
   private readonly getHolder: (owner: string) => Holder;
 
@@ -40,11 +56,16 @@ export class LiveTaskLimit {
 
   /** Call with 1 when a task becomes live, and with -1 when it ends. */
   count(task: Task, change: 1 | -1): void {
-    const { owner, array, payload, request } = task;
+    const { owner, array, payload, request, call } = task;
+    this.dependencies.add(owner, request.dependsOn, change);
+    if (call !== undefined) {
+      this.calls.add(owner, change);
+      this.inputBytes.add(owner, change * measureCall(call.template, call.input));
+      return;
+    }
     if (change < 0) this.withNamedSecrets.delete(task);
     else if (request.namedSecrets !== undefined) this.withNamedSecrets.add(task);
     this.counts.add(owner, change * getWeight(array));
-    this.dependencies.add(owner, request.dependsOn, change);
     if (request.source !== undefined) this.countSource({ owner, id: request.source }, change);
     const id = payload?.secretsId;
     if (id === undefined) return;
@@ -76,6 +97,21 @@ export class LiveTaskLimit {
     dependencyLimit.require(this.dependencies.usage, holder, weight);
   }
 
+  /** Like `requireRoom`, for one call with each of these inputs. */
+  requireRoomForCalls(
+    owner: string,
+    template: TaskRequest,
+    inputs: readonly (string | undefined)[],
+    usesReserve = false,
+  ): void {
+    const holder: Holder = usesReserve ? { name: owner, allowance: 'all' } : this.getHolder(owner);
+    liveCallLimit.require(this.calls, holder, inputs.length);
+    const bytes = inputs.reduce((sum, input) => sum + measureCall(template, input), 0);
+    inputLimit.require(this.inputBytes, holder, bytes);
+    const weight = this.dependencies.weigh(owner, template.dependsOn, 1);
+    dependencyLimit.require(this.dependencies.usage, holder, weight * inputs.length);
+  }
+
   /** Throws TOO_MANY_REQUESTS. `replaced` is the list that a live task has now. */
   requireRoomForDependencies(
     owner: string,
@@ -90,6 +126,8 @@ export class LiveTaskLimit {
   listProblems(): Iterable<Problem> {
     return [
       ...liveTaskLimit.listProblems('tasks', this.counts, this.getHolder),
+      ...liveCallLimit.listProblems('calls', this.calls, this.getHolder),
+      ...inputLimit.listProblems('inputs', this.inputBytes, this.getHolder),
       ...dependencyLimit.listProblems('dependencies', this.dependencies.usage, this.getHolder),
     ];
   }
@@ -108,4 +146,9 @@ export class LiveTaskLimit {
  */
 function getWeight(array: object | undefined): number {
   return array === undefined ? 1 : 2;
+}
+
+/** Labels count as input, because each call may have its own. */
+function measureCall({ labels }: TaskRequest, input = ''): number {
+  return Buffer.byteLength(input) + (labels === undefined ? 0 : JSON.stringify(labels).length);
 }

@@ -32,7 +32,12 @@ function createTask(id: string, value: TaskPhase): Task {
 
 function written(taskStore: TaskStore): string[] {
   return [
-    ...taskStore.takeChanges([], (task) => encodeRecord(toStateNode(task)), createCipher()),
+    ...taskStore.takeChanges(
+      [],
+      (task) => encodeRecord(toStateNode(task)),
+      createCipher(),
+      () => [],
+    ),
   ].map((group) => {
     const { op, path } = group[0]!;
     return `${op} ${path.replace('/state', '').split('/').at(-1)}`;
@@ -66,6 +71,7 @@ test('an array does not count the elements that are created while its batch wait
     [],
     (task) => Uint8Array.of(task.array!.next),
     createCipher(),
+    () => [],
   );
   array.next = 1;
   expect([...batch].flat().at(-1)).toMatchObject({ data: Uint8Array.of(0) });
@@ -83,7 +89,12 @@ test('tasks that exchange their resources release them before either is launched
     taskStore.writeLast(task);
   }
   const writes = [
-    ...taskStore.takeChanges([], ({ chart }) => Buffer.from(chart.value), createCipher()),
+    ...taskStore.takeChanges(
+      [],
+      ({ chart }) => Buffer.from(chart.value),
+      createCipher(),
+      () => [],
+    ),
   ].flat();
   const phases = ['queued', 'queued', 'staging', 'staging'];
   expect(writes).toMatchObject(phases.map((phase) => ({ data: Buffer.from(phase) })));

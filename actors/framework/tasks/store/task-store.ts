@@ -13,6 +13,7 @@ import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
 import { countUncreated } from '../model/array-progress.ts';
+import { type Call, isCall } from '../model/calls.ts';
 import { isUserKey, TASK_REFERENCE } from '../model/identity.ts';
 import { DependencyCounts, type DependencyList } from '../model/shared-dependencies.ts';
 import { withoutContent } from '../model/submission.ts';
@@ -53,6 +54,8 @@ export class TaskStore {
    * replace the task's own list before the task is reopened.
    */
   private readonly endedTasks = new Map<Task, DependencyList>();
+  /** Ordered by end time. They are not in `endedTasks`, because they have a retention of their own. */
+  readonly endedCalls = new Set<Call>();
   /** Unwritten changes, in the order in which the tasks first changed. */
   private dirty: Changes = new Map();
   /** Copies of tasks as they were between two attempts, which are written before `dirty`. */
@@ -81,9 +84,10 @@ export class TaskStore {
 
   /** The number of waiting or running tasks. */
   get liveCount(): number {
-    return this.tasks.size - this.endedTasks.size;
+    return this.tasks.size - this.endedTasks.size - this.endedCalls.size;
   }
 
+  /** Without calls. */
   get endedCount(): number {
     return this.endedTasks.size;
   }
@@ -161,6 +165,7 @@ export class TaskStore {
     return visitUpTo(this.tasks.values(), this.lastNumber, visit);
   }
 
+  /** Without calls. */
   ended(): Iterable<Task> {
     return this.endedTasks.keys();
   }
@@ -247,7 +252,7 @@ export class TaskStore {
       });
   }
 
-  /** Removes an ended task. The caller must delete its znodes after the pending changes. */
+  /** Removes an ended task. The caller must delete its znodes or rows after the pending changes. */
   remove(task: Task): void {
     assert(task.chart.isFinal, `task ${task.id} is removed before it has ended`);
     this.tasks.delete(task.id);
@@ -264,11 +269,15 @@ export class TaskStore {
     this.dirty.set(task.id, { task, kind: 'removed' });
   }
 
-  /** Returns the pending changes as lazily encoded writes, one group per task. */
+  /**
+   * Returns the pending changes as lazily encoded writes, one group per task. Calls are encoded at
+   * once, by `writeCalls`, and keep their place among the other tasks.
+   */
   takeChanges(
     acl: AclEntry[],
     encodeState: StateEncoder,
     cipher: RecordCipher,
+    writeCalls: (calls: readonly Call[]) => readonly WriteGroup[],
   ): Iterable<WriteGroup> {
     const changes = this.dirty;
     this.dirty = new Map();
@@ -284,7 +293,7 @@ export class TaskStore {
     return encodeChanges(
       changes,
       this.released.splice(0),
-      puts,
+      encodeCalls(puts, writeCalls),
       (task, kind) => arrays.get(task) ?? encode(task, kind),
     );
   }
@@ -322,12 +331,18 @@ export class TaskStore {
 
   /** Returns whether the task had ended. */
   private forgetEnd(task: Task): boolean {
+    if (isCall(task)) return this.endedCalls.delete(task);
     const counted = this.endedTasks.get(task);
     if (counted !== undefined) this.endedDependencies.add(task.owner, counted, -1);
     return this.endedTasks.delete(task);
   }
 
   private recordEnd(task: Task): void {
+    if (isCall(task)) {
+      if (!this.endedCalls.has(task)) this.liveLimit.count(task, -1);
+      this.endedCalls.add(task);
+      return;
+    }
     if (!this.endedTasks.has(task)) {
       this.liveLimit.count(task, -1);
       this.endedDependencies.add(task.owner, task.request.dependsOn, 1);
@@ -379,17 +394,35 @@ function orderPuts(changes: Changes): Put[] {
   return first.concat(arrays, dependents);
 }
 
+/** Replaces each run of consecutive calls with the writes of its segments. */
+function encodeCalls(
+  puts: readonly Put[],
+  writeCalls: (calls: readonly Call[]) => readonly WriteGroup[],
+): (Put | WriteGroup)[] {
+  const result: (Put | WriteGroup)[] = [];
+  const calls: Call[] = [];
+  const flush = () => calls.length > 0 && result.push(...writeCalls(calls.splice(0)));
+  for (const put of puts)
+    if (isCall(put.task)) calls.push(put.task);
+    else {
+      flush();
+      result.push(put);
+    }
+  flush();
+  return result;
+}
+
 function* encodeChanges(
   changes: Changes,
   released: readonly Task[],
-  puts: readonly Put[],
+  puts: readonly (Put | WriteGroup)[],
   encode: (task: Task, kind: Change) => WriteGroup,
 ): Generator<WriteGroup> {
   // An array that is submitted again must not adopt the orphans of its first submission.
   for (const { task, kind } of changes.values())
     if (kind === 'removed') yield buildDeleteWrites(task.id, task.hasStateZnode);
   for (const task of released) yield encode(task, 'updated');
-  for (const { task, kind } of puts) yield encode(task, kind);
+  for (const put of puts) yield 'task' in put ? encode(put.task, put.kind) : put;
 }
 
 /** An element shares the dependencies of its array, and does not count until that is written. */

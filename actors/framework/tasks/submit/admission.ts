@@ -61,6 +61,7 @@ export class Admission {
     const { deps } = this;
     const { owner, request } = candidate;
     const applies: Applies = (check) => !isExempt(entrance, check);
+    if (request.function !== undefined) return void this.authorizeCall(owner, applies);
     if (isSender(request)) {
       if (applies('noSender')) throw createFixedSenderError(request);
       this.requireRoomForSender(owner);
@@ -91,6 +92,18 @@ export class Admission {
    */
   authorizeMove(caller: Caller, role: string | undefined): void {
     if (role !== undefined) this.authorizeCaller(caller, role, () => true);
+  }
+
+  /** A call takes no resources of a role. Its function says who may call it (submit/calls.ts). */
+  private authorizeCall(owner: string, applies: Applies): void {
+    const { isEnabled, serviceHost, getCaller } = this.deps;
+    if (!isEnabled('calls'))
+      throw new MesozooError(
+        'NOT_FINALIZED',
+        'function: calls need the cluster version 1.6: run "mesozoo upgrade finalize"',
+      );
+    if (owner !== LOCAL_USER && applies('activeOwner') && !serviceHost.maySubmit(owner))
+      requirePermission(getCaller(owner), 'submit');
   }
 
   private authorizeOwner({ owner, request, priorityMax }: Candidate, applies: Applies): void {

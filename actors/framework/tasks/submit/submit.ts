@@ -12,7 +12,7 @@ import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import { ArrayProgress } from '../model/array-progress.ts';
 import { createTaskChart } from '../model/chart.ts';
-import { assignTaskId, hashRequest } from '../model/identity.ts';
+import { assignTaskId, deriveTaskId, hashRequest } from '../model/identity.ts';
 import { validateTimes } from '../model/request.ts';
 import { shareDependencies } from '../model/shared-dependencies.ts';
 import type { SealedRequest, Submission } from '../model/submission.ts';
@@ -20,6 +20,7 @@ import type { Task } from '../model/task.ts';
 import { validateDependencies } from '../store/dependencies.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { type Admission, recordDefaults } from './admission.ts';
+import type { CallSubmitter } from './calls.ts';
 import type { Entrance } from './entrances.ts';
 import { validateSize } from './size.ts';
 
@@ -27,6 +28,7 @@ export interface SubmitDeps extends Pick<Ports, 'clock' | 'random'> {
   readonly admission: Admission;
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskLifecycle;
+  readonly callSubmitter: CallSubmitter;
   readonly getRecordBytesMax: BundledDeps['getRecordBytesMax'];
 }
 
@@ -38,31 +40,26 @@ export interface SubmitDeps extends Pick<Ports, 'clock' | 'random'> {
 export function submitTask(
   deps: SubmitDeps,
   entrance: Entrance,
-  {
-    owner,
-    request,
-    payload,
-    directoryAgents,
-    directoryMarker,
-    artifacts,
-    priorityMax,
-    trace,
-    usesReserve,
-    holdCause,
-  }: Submission,
+  submission: Submission,
   caller?: Caller,
 ): Task {
   const { taskStore, clock, random, lifecycle } = deps;
+  const { owner, request, payload, directoryAgents, directoryMarker, artifacts } = submission;
+  const { priorityMax, trace, usesReserve, holdCause } = submission;
+  const { idempotencyKey } = request;
+  const before =
+    idempotencyKey === undefined ? undefined : taskStore.get(deriveTaskId(idempotencyKey, owner));
+  if (before !== undefined) {
+    validateRepeat({ id: before.id, digest: hashRequest(before) }, { request, payload });
+    return before;
+  }
+  if (request.function !== undefined)
+    return deps.callSubmitter.submit(entrance, submission, [request], caller)[0]!;
   const id = assignTaskId(
     { request, owner },
     random,
     (candidate) => taskStore.get(candidate) !== undefined,
   );
-  const before = taskStore.get(id);
-  if (before !== undefined) {
-    validateRepeat({ id, digest: hashRequest(before) }, { request, payload });
-    return before;
-  }
   // This comes first, because each check below reads a known list much faster than a new one.
   shareDependencies(request);
   const defaults = deps.admission.admit(entrance, { owner, request, priorityMax }, caller);

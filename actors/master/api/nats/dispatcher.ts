@@ -288,7 +288,8 @@ export class NatsDispatcher {
       if (route.maxBytesFor !== undefined) enforceSizeLimit(route.maxBytesFor(input), delivery);
       route.admit?.(input, reply);
       rejectReservedKeys(decoded, delivery.payload);
-      request = parseRequest(route.request, record ? addMessageId(input, delivery) : input);
+      const written = record ? addMessageId(input, delivery) : input;
+      request = route.parse ? route.parse(written) : parseRequest(route.request, written);
       pendingLimit.require(this.pendingCounts, toHolder(caller));
     } catch (error) {
       // These errors do not depend on uncommitted state, so the reply need not wait for the writes.

@@ -1,0 +1,142 @@
+/**
+ * Encodes the records of many calls together, for a segment in the tree or a block in the history
+ * (docs/design/calls.md#segments). They are lines of JSON, compressed and encrypted as a whole.
+ */
+
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
+import type { Random } from '#actors/ports/actor.ts';
+import type { Seal } from '#actors/shared/auth/seal.ts';
+import { BoundedMap } from '#actors/shared/bounded-map.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { TraceContext } from '#protocol/tasks/trace-context.ts';
+import { buildCallRequest, type Call } from './calls.ts';
+import { shareDependencies } from './shared-dependencies.ts';
+import { restoreTask, type TaskStateNode, toStateNode } from './task-codec.ts';
+
+/** What never changes in a call. */
+export interface CallOrigin {
+  readonly id: TaskId;
+  readonly owner: string;
+  readonly submittedAtMs: number;
+  /** Counts the lines with a template before this one, from 0. */
+  readonly template: number;
+  readonly input?: string | undefined;
+  readonly idempotencyKey?: string | undefined;
+  readonly throttleKey?: string | undefined;
+  readonly trace?: TraceContext | undefined;
+}
+
+/** The whole state of a call. A *full* row has its origin too, and so needs no earlier one. */
+export interface CallRow {
+  readonly number: number;
+  readonly state: TaskStateNode;
+  readonly origin?: CallOrigin | undefined;
+}
+
+export interface DecodedCalls {
+  readonly templates: readonly TaskRequest[];
+  readonly rows: readonly CallRow[];
+  /** The length of each row's line. */
+  readonly lengths: readonly number[];
+  /** The numbers of calls that have moved to the history. */
+  readonly removed: readonly number[];
+}
+
+const TEMPLATE_PREFIX = '{"template":';
+const COMPRESSION = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
+const templateLines = new WeakMap<TaskRequest, string>();
+/** By line, so that the calls of all segments share them again. */
+const decodedTemplates = new BoundedMap<string, TaskRequest>(1000);
+
+export class CallEncoder {
+  /** The characters so far, before compression. */
+  length = 0;
+  private readonly lines: string[] = [];
+  private readonly templates = new Map<TaskRequest, number>();
+
+  /** Returns the number of characters that it has added. */
+  addRow(task: Call, isFull: boolean): number {
+    const before = this.length;
+    const origin = isFull ? this.toOrigin(task) : undefined;
+    this.addLine(JSON.stringify({ number: task.order, state: toStateNode(task), origin }));
+    return this.length - before;
+  }
+
+  addRemoval(numbers: readonly number[]): void {
+    this.addLine(JSON.stringify({ removed: numbers }));
+  }
+
+  finish(seal: Seal, random: Random): Uint8Array {
+    return seal.sealBytes(zstdCompressSync(this.lines.join('\n'), COMPRESSION), random);
+  }
+
+  private addLine(line: string): void {
+    this.lines.push(line);
+    this.length += line.length;
+  }
+
+  private toOrigin({ id, owner, submittedAtMs, request, call, trace }: Call): CallOrigin {
+    const { template, input } = call;
+    if (!this.templates.has(template)) {
+      this.templates.set(template, this.templates.size);
+      this.addLine(templateLines.getOrInsertComputed(template, () => JSON.stringify({ template })));
+    }
+    const { idempotencyKey, throttle } = request;
+    const throttleKey = throttle === template.throttle ? undefined : throttle?.key;
+    const index = this.templates.get(template)!;
+    return { id, owner, submittedAtMs, template: index, input, idempotencyKey, throttleKey, trace };
+  }
+}
+
+/** Throws if the data is damaged. Its encryption vouches for its content. */
+export function decodeCalls(data: Uint8Array, seal: Seal): DecodedCalls {
+  const compressed = seal.unsealBytes(data);
+  if (compressed === undefined)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      'its calls are damaged, or were encrypted with the secret of another cluster',
+    );
+  const templates: TaskRequest[] = [];
+  const rows: CallRow[] = [];
+  const lengths: number[] = [];
+  let removed: number[] = [];
+  for (const line of zstdDecompressSync(compressed).toString().split('\n')) {
+    if (line.startsWith(TEMPLATE_PREFIX)) {
+      templates.push(decodeTemplate(line));
+      continue;
+    }
+    const decoded: CallRow | { removed: number[] } = JSON.parse(line);
+    if ('removed' in decoded) removed = removed.concat(decoded.removed);
+    else {
+      rows.push(decoded);
+      lengths.push(line.length);
+    }
+  }
+  return { templates, rows, lengths, removed };
+}
+
+function decodeTemplate(line: string): TaskRequest {
+  const known = decodedTemplates.get(line);
+  if (known !== undefined) return known;
+  const { template } = JSON.parse(line);
+  shareDependencies(template);
+  // A part of a string would keep the whole segment in memory.
+  decodedTemplates.set(Buffer.from(line).toString(), template);
+  return template;
+}
+
+/** `row` must be full. `state` may come from a later row. */
+export function restoreCall(
+  { templates }: Pick<DecodedCalls, 'templates'>,
+  row: CallRow,
+  state = row.state,
+): Call {
+  const { id, owner, submittedAtMs, input, trace, ...keys } = row.origin!;
+  const template = templates[keys.template]!;
+  const request = buildCallRequest(template, keys.idempotencyKey, keys.throttleKey);
+  const node = { order: row.number, submittedAtMs, request, owner, trace };
+  const call = { template, input, segment: undefined, storedLength: 0 };
+  return restoreTask(id, node, state, undefined, call) as Call;
+}
