@@ -275,7 +275,7 @@ export interface Service {
     /** A new instance has needed the room of an old one. Kept until the instances are complete. */
     roomWarning?: string;
     /** The most updated instances that the deployment has had in its state, and since when. */
-    progress?: { readonly updated: number; readonly atMs: number };
+    progress?: { readonly updated: number; readonly atMs: number; readonly isInstalling: boolean };
   };
 }
 

@@ -251,6 +251,8 @@ export function explainInstance({ tasks }: Deps, instance: Instance): string | u
     task?.state === 'TASK_QUEUED' ? tasks.explain(taskId!) : task?.attempt?.checkMessage;
   if (current !== undefined) return current.slice(0, MESSAGE_MAX);
   if (chart.context.crashes > 0 || hasFailed(instance)) return lastFailure?.message;
+  // The agent says whether it is fetching the source or installing.
+  if (task?.state === 'TASK_STARTING') return task.message;
   // As in Mesos, the agent sends no update while a check has only timed out or failed to connect.
   return task?.state === 'TASK_RUNNING' && task.attempt?.ready === false
     ? 'its readiness check gets no answer: nothing listens on its port yet, or the check times out'

@@ -353,8 +353,16 @@ export class DeploymentController {
       isRetired(one) && tasks.get(one.taskId!)?.state !== 'TASK_UNREACHABLE';
     const isExcused = (one: Instance) =>
       isShuttingDown(one) || isInStartPeriod(service, one, ports.clock.monotonicMs());
-    if (updated > best || listInstances(service).some(isExcused))
-      volatile.progress = { updated, atMs: ports.clock.monotonicMs() };
+    // An install has a time limit of its own, so the deadline restarts at its end.
+    const isInstalling = listInstances(service).some(
+      ({ chart, taskId, version }) =>
+        chart.value === 'starting' &&
+        getVersion(service, version).request.install !== undefined &&
+        tasks.get(taskId!)?.state === 'TASK_STARTING',
+    );
+    const isPaused = isInstalling || volatile.progress?.isInstalling;
+    if (updated > best || isPaused || listInstances(service).some(isExcused))
+      volatile.progress = { updated, atMs: ports.clock.monotonicMs(), isInstalling };
     const { deadlineSeconds } = getTargetVersion(service).settings.update;
     return timers.isDue(service, volatile.progress!.atMs + deadlineSeconds * 1000);
   }
