@@ -65,8 +65,35 @@ test('if no agent has the directory, the error names a remedy', () => {
   const error = cluster.refusal('task.submit', request);
   expect(error).toMatchObject({ code: 'NO_DIRECTORY', definite: true });
   expect(error.message).toMatch(
-    /no agent has the directory \/home\/me\/project: .*--include.*--cwd/,
+    /no agent has the directory \/home\/me\/project: .*--source \. .*--include.*--cwd/,
   );
+});
+
+test.each([
+  ['constraints', { constraints: [{ attribute: 'agentId', in: ['far'] }] }],
+  ['resources', { resources: { gpus: 1 } }],
+])('a task is refused if its %s admit only hosts that lack the directory', (_, narrowing) => {
+  agent('head', '1:2:3');
+  const other = agent('other');
+  const far = cluster.agent('far', master, { gpus: 2 });
+  cluster.run(4_000);
+  const narrowed = { ...request, ...narrowing };
+  // This leaves a cached result.
+  cluster.submit(request);
+  for (const isSilent of [false, true]) {
+    other.silent = isSilent;
+    expect(cluster.refusal('task.submit', narrowed)).toMatchObject({
+      code: 'NO_DIRECTORY',
+      message: expect.stringMatching(/only on .*far.*\/home\/me\/project .*--source \./),
+    });
+  }
+  far.silent = true;
+  expect(cluster.ask('task.submit', narrowed).state).toBe('TASK_QUEUED');
+  far.silent = false;
+  for (const path of [cwd, `${cwd}/${cwdMarker}`]) far.directories.set(path, '1:2:3');
+  const taskId = cluster.submit(narrowed);
+  cluster.run(500);
+  expect(cluster.get(taskId).attempt?.agentId).toBe('far');
 });
 
 test.each([false, true])(
@@ -101,7 +128,7 @@ test('a dry run lists the agents that lack the directory; without agents the tas
   cluster.run(100);
   expect(cluster.ask('task.plan', request)).toMatchObject({
     runsNow: false,
-    summary: expect.stringContaining('use --no-cwd to run without it'),
+    summary: expect.stringContaining('use --source . to send it'),
     agents: [
       { agentId: 'a1', lacks: [`not allowed: it is not known to share the directory ${cwd}`] },
     ],

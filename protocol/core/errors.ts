@@ -200,7 +200,7 @@ export const errorCatalogue = {
   NO_DEPENDENCY: { definite: true, meaning: 'a task in dependsOn does not exist' },
   NO_DIRECTORY: {
     definite: true,
-    meaning: "the task's working directory does not exist on any agent",
+    meaning: "the task's working directory does not exist on any agent that could run it",
   },
   NO_SERVICE: { definite: true, meaning: 'the service does not exist' },
   NO_CONFIG_KEY: { definite: true, meaning: 'the configuration key does not exist' },

@@ -61,6 +61,8 @@ export interface DirectoryResult {
   readonly agents: readonly AgentId[];
   /** False if a host that is away, silent or at fault may have the directory too. */
   readonly isComplete: boolean;
+  /** The agents that have just answered that they lack it. Undefined in a cached result. */
+  readonly lacking?: ReadonlySet<AgentId> | undefined;
   /** Why an agent could not probe. */
   readonly error?: string | undefined;
 }
@@ -74,6 +76,8 @@ export interface DirectorySearch {
    * agents; never if the leadership ends first.
    */
   find(directory: Directory, marker: string, found: DirectoryFound): void;
+  /** Like `find`, but asks every agent, whatever it has answered recently. */
+  findAll(directory: Directory, marker: string, found: DirectoryFound): void;
   /**
    * Finds more agents that share the directory with the `known` ones, or that see the `marker`.
    * `found` is called asynchronously, for each of the two at most once.

@@ -167,6 +167,11 @@ export interface LaunchHost {
   explainLaunch(attemptId: AttemptId): Explanation | undefined;
   /** Whether one of the agents could run the request, or one rank of it, if it were idle. */
   couldFit(requested: ResourcesRequest, agentIds: readonly AgentId[]): boolean;
+  /**
+   * Lists the agents for which `couldFit` holds, also those that are expected back. Undefined while
+   * a new leader does not know all agents.
+   */
+  listFitting(requested: ResourcesRequest): { agentId: AgentId; hostname: string }[] | undefined;
   /** Whether the agents that are in service could run all ranks of the request, if they were idle. */
   couldRun(requested: ResourcesRequest): boolean;
   /** Whether the agent's tasks really use so much memory that this much more would not fit. */

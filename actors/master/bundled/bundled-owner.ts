@@ -265,16 +265,30 @@ export class BundledOwner implements LaunchOwner, LaunchHost {
   }
 
   couldFit(requested: ResourcesRequest, agentIds: readonly AgentId[]): boolean {
-    const request = this.kernel.calls.createRequest(this.framework, DRY_RUN_ID, requested);
-    const rules = new Constraints(request.constraints);
+    const couldFit = this.toFitCheck(requested);
     return agentIds.some((agentId) => {
       const info = this.kernel.agents.get(agentId)?.info;
-      return (
-        info &&
-        rules.allow({ ...info, agentId }) &&
-        fits(info.total, resolveDefaults(info.total, request))
-      );
+      return info && couldFit({ ...info, agentId });
     });
+  }
+
+  listFitting(requested: ResourcesRequest): ReturnType<LaunchHost['listFitting']> {
+    const { agents, hosts } = this.kernel;
+    const known = new Map<AgentId, OpenAgent>(
+      hosts.listAbsentAgents().map((one) => [one.agentId, one]),
+    );
+    for (const { id: agentId, info } of agents.all()) {
+      if (info !== undefined) known.set(agentId, { ...info, agentId });
+      else if (!known.has(agentId)) return undefined;
+    }
+    return known.values().filter(this.toFitCheck(requested)).toArray();
+  }
+
+  private toFitCheck(requested: ResourcesRequest): (agent: OpenAgent) => boolean {
+    const request = this.kernel.calls.createRequest(this.framework, DRY_RUN_ID, requested);
+    const rules = new Constraints(request.constraints);
+    return (agent) =>
+      rules.allow(agent) && fits(agent.total, resolveDefaults(agent.total, request));
   }
 
   lacksMemory(agentId: AgentId, memMiB: number): boolean {

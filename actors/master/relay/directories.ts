@@ -44,10 +44,10 @@ interface Probe {
   readonly fingerprints: Map<AgentId, string>;
   error?: string | undefined;
   /**
-   * An agent could not tell whether it has the directory, for example because it lacks the account
-   * or its mount hangs. The result is then incomplete, so the submission is not refused.
+   * The agents that could not tell whether they have the directory, for example because they lack the
+   * account or their mount hangs. The result is then incomplete, so the submission is not refused.
    */
-  isInDoubt?: boolean;
+  readonly inDoubt: Set<AgentId>;
   /** Whether to query every active agent, including those that register during the probe. */
   readonly queriesAll: boolean;
   /** Whether the replies so far suffice to end the probe after `GRACE_MS`. */
@@ -202,7 +202,8 @@ export class DirectoryProber implements DirectorySearch {
     if (fingerprint !== undefined) probe.fingerprints.set(agentId, fingerprint);
     probe.error ??= error;
     probe.isDecided = probe.isDecisive?.(obstacle);
-    if (obstacle && (obstacle.kind === 'account' || !obstacle.isMissing)) probe.isInDoubt = true;
+    if (obstacle && (obstacle.kind === 'account' || !obstacle.isMissing))
+      probe.inDoubt.add(agentId);
     this.finishIfDone(requestId, probe);
   }
 
@@ -226,26 +227,27 @@ export class DirectoryProber implements DirectorySearch {
     return !agents.areAllActive() || clock.monotonicMs() < this.restartUntilMs;
   }
 
-  private findAll(directory: Directory, marker: string, found: DirectoryFound): void {
+  findAll(directory: Directory, marker: string, found: DirectoryFound): void {
     this.startProbe({
       directory,
       marker: getMarkerFile(marker),
       timeoutMs: PROBE_TIMEOUT_MS,
       queriesAll: true,
       hasMatch: (fingerprints) => findMatches(marker, fingerprints).length > 0,
-      done: ({ fingerprints, queried, pending, error, isInDoubt }) => {
+      done: ({ fingerprints, queried, pending, error, inDoubt }) => {
         const agents = findMatches(marker, fingerprints);
         const atMs = this.deps.clock.monotonicMs();
-        const haveAllAnswered = pending.size === 0 && !isInDoubt;
+        const haveAllAnswered = pending.size === 0 && inDoubt.size === 0;
         if (agents.length > 0 && haveAllAnswered)
           this.cache.set(getCacheKey(directory), { agents, queried: queried.size, atMs });
-        found({ agents, isComplete: haveAllAnswered && !this.isAnyAway(), error });
+        const lacking = queried.difference(pending).difference(inDoubt).difference(new Set(agents));
+        found({ agents, isComplete: haveAllAnswered && !this.isAnyAway(), lacking, error });
       },
     });
   }
 
   private startProbe(
-    options: Omit<Probe, 'startedAtMs' | 'queried' | 'pending' | 'fingerprints'>,
+    options: Omit<Probe, 'startedAtMs' | 'queried' | 'pending' | 'inDoubt' | 'fingerprints'>,
     agentIds?: readonly AgentId[],
   ): void {
     const { clock, obstacles } = this.deps;
@@ -255,6 +257,7 @@ export class DirectoryProber implements DirectorySearch {
       startedAtMs: clock.monotonicMs(),
       queried: new Set(),
       pending: new Set(),
+      inDoubt: new Set(),
       fingerprints: new Map(),
     };
     this.probes.set(id, probe);

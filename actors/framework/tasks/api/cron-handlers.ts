@@ -49,7 +49,7 @@ export function createCronHandlers({
           directories.findAgents(
             submission,
             (found) => {
-              requireDirectoryFound(next.task.cwd, found);
+              requireDirectoryFound(deps.launches, submission, found);
               const directoryAgents = found?.agents;
               // A marker file would not last for all runs of a schedule.
               if (directoryAgents?.length === 0)

@@ -169,7 +169,7 @@ export function createTaskHandlers(
         framework.rejectIfOverloaded();
         const sealAndSubmit = (found?: DirectoryResult, directoryWarning?: string) => {
           const warning = [directoryWarning, bracesWarning].filter(Boolean).join('; ');
-          requireDirectoryFound(request.cwd, found);
+          requireDirectoryFound(launches, { request, owner }, found);
           const directory = {
             directoryAgents: found?.agents,
             // The submitter has left a marker file in its working directory, by which agents

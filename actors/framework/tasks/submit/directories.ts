@@ -19,8 +19,10 @@ import type { CommitSlicer, WeightedSteps } from '#actors/core/commit-slicer.ts'
 import type { Clock } from '#actors/ports/actor.ts';
 import type { Prerequisite } from '#protocol/agents/prerequisites.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { formatList } from '#protocol/core/format.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import { listRequestPrerequisites } from '../lifecycle/prerequisites.ts';
+import { toResourceRequest } from '../lifecycle/translation.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 
 export interface DirectoriesDeps {
@@ -48,6 +50,10 @@ const WRITTEN_TTL_MS = 2_000;
 const PROBE_INTERVAL_MS = 5_000;
 /** The number of directories probed per interval; the others get their turn later. */
 const DIRECTORIES_PER_PROBE = 16;
+
+const HOSTS_LISTED = 5;
+const REMEDY =
+  'send it with --source . or single files with --include FILE, choose a directory of the host with --cwd DIR, or use --no-cwd';
 
 type Submitted = Pick<Task, 'request' | 'owner'>;
 type Answered = (isMissing: boolean) => void;
@@ -96,7 +102,7 @@ export class TaskDirectories {
     );
     this.findMissing(written, (missing) => {
       if (missing && !startsLater) return refuse(missing);
-      this.findMarker(submission, (result) => {
+      this.findUsableMarker(submission, (result) => {
         try {
           found(result, missing && `${missing.message}; the task will wait for it`);
         } catch (error) {
@@ -138,6 +144,22 @@ export class TaskDirectories {
     });
   }
 
+  /** Only a new answer may refuse a task: the user may have mounted the directory meanwhile. */
+  private findUsableMarker(submission: Submitted, found: (result?: DirectoryResult) => void): void {
+    const { launches, search, getAccount } = this.deps;
+    const { request, owner } = submission;
+    this.findMarker(submission, (result) => {
+      const isCached = result !== undefined && result.lacking === undefined;
+      if (!isCached || listHostsWithout(launches, submission, result).length === 0) found(result);
+      else
+        search.findAll(
+          { path: request.cwd!, account: getAccount(owner) },
+          request.cwdMarker!,
+          found,
+        );
+    });
+  }
+
   private findMarker(
     { request: { cwd, cwdMarker }, owner }: Submitted,
     found: (result?: DirectoryResult) => void,
@@ -166,7 +188,8 @@ export class TaskDirectories {
       this.probes.delete(key);
       // No agent may have found the marker because its host is down or has not answered. We do not
       // cache that, so the next submission probes again.
-      if (result.agents.length > 0) this.known.set(key, { result, usedMs: nowMs });
+      if (result.agents.length > 0)
+        this.known.set(key, { result: { ...result, lacking: undefined }, usedMs: nowMs });
       for (const each of all) each(result);
     });
   }
@@ -251,16 +274,37 @@ function toMissingError({ kind, account, path }: Prerequisite): MesozooError {
       );
 }
 
-/** Throws NO_DIRECTORY if every host has answered that it lacks the directory. */
-export function requireDirectoryFound(path: string | undefined, result?: DirectoryResult): void {
-  if (result?.agents.length !== 0 || !result.isComplete) return;
-  if (result.error !== undefined)
+/** Throws NO_DIRECTORY if every host that could run the task has answered that it lacks the directory. */
+export function requireDirectoryFound(
+  launches: LaunchHost,
+  submission: Submitted,
+  result: DirectoryResult | undefined,
+): void {
+  if (result === undefined) return;
+  const { agents, isComplete, lacking, error } = result;
+  const path = submission.request.cwd;
+  if (agents.length === 0 && isComplete)
     throw new MesozooError(
       'NO_DIRECTORY',
-      `no agent can enter the directory ${path} for you: ${result.error}`,
+      error === undefined
+        ? `no agent has the directory ${path}: ${REMEDY}`
+        : `no agent can enter the directory ${path} for you: ${error}; send it with --source .`,
     );
+  const hosts = listHostsWithout(launches, submission, result);
+  if (hosts.length === 0 || !hosts.every(({ agentId }) => lacking?.has(agentId))) return;
+  const names = formatList([...new Set(hosts.map(({ hostname }) => hostname))], HOSTS_LISTED);
   throw new MesozooError(
     'NO_DIRECTORY',
-    `no agent has the directory ${path}: send the files with --include FILE, choose a directory that the agents have with --cwd DIR, or use --no-cwd`,
+    `the task can run only on ${names}, where the directory ${path} is missing: ${REMEDY}`,
   );
+}
+
+/** Lists the agents that could run the task, if none of them is known to have its directory. */
+function listHostsWithout(
+  launches: LaunchHost,
+  submission: Submitted,
+  { agents }: DirectoryResult,
+) {
+  const request = toResourceRequest(submission);
+  return launches.couldFit(request, agents) ? [] : (launches.listFitting(request) ?? []);
 }

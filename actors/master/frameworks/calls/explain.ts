@@ -59,7 +59,7 @@ const AGENTS_LISTED = 20;
 const HOSTS_LISTED = 5;
 const HELD_FOR_BACKFILL = 'held for an earlier task (backfill reservation)';
 const DIRECTORY_HINT =
-  ' that has the directory in which it was submitted (use --no-cwd to run without it)';
+  ' that has the directory in which it was submitted (use --source . to send it, or --no-cwd to run without it)';
 const CAPACITY_REMEDY = 'wait for running tasks to end, request less, or add agents';
 
 export class Explainer {
