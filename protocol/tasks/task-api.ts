@@ -68,6 +68,13 @@ const submissionSizeLimits = {
   },
 };
 
+/** A call needs none, because its function says who may call it. */
+function toSubmitGrant(request: { function?: string | undefined; queue: string }) {
+  return request.function === undefined
+    ? ({ right: 'submit', role: request.queue } as const)
+    : undefined;
+}
+
 export const taskEndpoints = {
   'task.submit': defineEndpoint({
     description: 'Submits a task; replies once it is committed.',
@@ -86,9 +93,7 @@ export const taskEndpoints = {
       keepsMarker?: boolean;
       warning?: string;
     }>(),
-    // A function says who may call it.
-    permission: (request) =>
-      request.function === undefined ? { right: 'submit', role: request.queue } : undefined,
+    permission: toSubmitGrant,
     audit: (request, reply) => auditFrequent(reply.taskId ?? request.name),
     webUi: true,
     ...submissionSizeLimits,
@@ -369,8 +374,9 @@ export const taskEndpoints = {
   'task.plan': defineEndpoint({
     description: 'Dry run of a submission: where the task would run, or why it would wait.',
     request: submitRequest,
+    parse: parseSubmission,
     reply: replyType<PlanReply>(),
-    permission: ({ queue }) => ({ right: 'submit', role: queue }),
+    permission: toSubmitGrant,
     audit: 'none',
     webUi: true,
     ...submissionSizeLimits,

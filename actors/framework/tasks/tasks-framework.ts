@@ -43,6 +43,7 @@ import { createInstanceTasks } from './api/instance-tasks.ts';
 import { acceptOwnJobRequests } from './api/own-job.ts';
 import { acceptTaskNumbers, resolveTaskId } from './api/task-numbers.ts';
 import { CallDispatcher } from './calls/dispatcher.ts';
+import { explainCall } from './calls/explain.ts';
 import { NotificationController } from './completion/notifications.ts';
 import { WaitRegistry } from './completion/waits.ts';
 import { ApplicationSchedules } from './cron/declared.ts';
@@ -67,6 +68,7 @@ import { MetricsCollector } from './lifecycle/metrics.ts';
 import { ReservationHolders } from './lifecycle/reservation-holders.ts';
 import { hasRequest, ResourceRequests } from './lifecycle/resource-requests.ts';
 import { TaskLifecycle, type TaskObserver } from './lifecycle/task-lifecycle.ts';
+import { isThrottled } from './lifecycle/throttles.ts';
 import { type Call, isCall } from './model/calls.ts';
 import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
@@ -121,6 +123,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   readonly health: HistoryHealth;
   readonly functions = new FunctionStore();
   readonly calls: CallDispatcher;
+  readonly explainDeps: TaskComponents['explainDeps'];
   readonly callSubmitter: CallSubmitter;
   private readonly segments: SegmentLog;
 
@@ -240,11 +243,16 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.waits = new WaitRegistry(clock, taskStore);
     this.scans = new TimeSlicer(clock);
     this.endRequests = new EndRequests(this);
-    this.searches = new SearchService({
+    this.explainDeps = {
       taskStore,
       launches: deps.launches,
       clock,
-      random: deps.ports.random,
+      throttles: lifecycle.throttles,
+      explainCall: (task) => explainCall(this.calls, functions, clock, task),
+    };
+    this.searches = new SearchService({
+      ...this.explainDeps,
+      random,
       getExpectedStartMs: deps.getExpectedStartMs,
     });
     const ofTasks = acceptTaskNumbers(taskStore, createTaskHandlers(this, this.subjects));
@@ -347,6 +355,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       if (task.array !== undefined) arrays.push(task);
       else if (task.chart.isActive) (isCall(task) ? activeCalls : active).push(task as Call);
       if (task.ends !== undefined) withEnds.push(task);
+      if (isThrottled(task)) lifecycle.throttles.onRecovered(task);
       this.metricsCollector.onRecovered(task);
     });
     this.calls.restore(activeCalls);
@@ -419,6 +428,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   }
 
   beforeWrites(): void {
+    this.lifecycle.throttles.flush();
     // A lease that has ended must kill its calls before they start.
     if (!this.lifecycle.leases.isCatchingUp) this.calls.flush();
     this.notifications.submitSenders();

@@ -98,6 +98,7 @@ export class FakeAgent {
   /** The file `report` of every attempt. */
   output = 'hi\n';
   report = 'hi\n';
+  onCalls: (message: MasterMessages['calls']) => void = () => undefined;
   /** Called for each launched attempt. */
   onLaunch: (message: MasterMessages['launch']) => void = () => undefined;
 
@@ -334,6 +335,8 @@ export class FakeAgent {
         this.promoted.push(message.attemptId);
         return;
       case 'calls':
+        this.onCalls(message);
+        return;
       case 'challenge':
       case 'duplicate':
       case 'retiring':

@@ -1,5 +1,5 @@
 /**
- * Finds the fields of a record that may contain a password: variables and URIs. They are found by
+ * Finds the fields of a record that may contain a password: variables, URIs and inputs. They are found by
  * name at any depth, so the rules cover requests, Mesos' messages and whatever contains them.
  */
 
@@ -43,6 +43,13 @@ export function splitPrivateFields<Value>(record: Value): { rest: Value; fields:
     let copy: typeof holder | undefined;
     for (const name of Object.keys(holder)) {
       const value = holder[name];
+      // The request of a call, whose input may be any JSON.
+      if (name === 'input' && value !== undefined && typeof holder.function === 'string') {
+        fields.push([[...path, name], value]);
+        copy ??= { ...holder };
+        copy.input = undefined;
+        continue;
+      }
       if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue;
       path.push(name);
       const getPublicPart = PUBLIC_PARTS.get(name);

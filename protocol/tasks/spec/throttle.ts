@@ -6,7 +6,12 @@ export const THROTTLE_KEY_CHARACTERS_MAX = 256;
 
 export const throttleLimits = {
   atOnce: z.int().min(1).max(1_000_000).optional(),
-  perSecond: z.number().min(1e-6).max(1_000_000).optional(),
+  perSecond: z
+    .number()
+    .min(1e-6)
+    .max(1_000_000)
+    .refine((rate) => rate < 1 || Number.isInteger(rate), 'a whole number, or one below 1')
+    .optional(),
 };
 
 export const NO_THROTTLE_LIMIT = 'give atOnce, perSecond or both';

@@ -118,6 +118,11 @@ function validate(
         'BAD_REQUEST',
         `${field}: task ${id} is already running: only its ${RUNNING_FIELDS.join(', ')} can be changed`,
       );
+    if (task.call !== undefined && changes.timeoutSeconds !== undefined)
+      throw new MesozooError(
+        'BAD_REQUEST',
+        `timeoutSeconds: call ${id} is already running with its limit: requeue it, and change it while it is held`,
+      );
     // The scheduler may have started the task only because its limit ends before another task needs
     // the resources. A longer limit would delay that task, so only a manager may set one.
     if (raisesLimit(request, changes)) requirePermission(caller, 'manage', request.queue);

@@ -30,6 +30,7 @@ import { toSenderRequest } from '../completion/sender.ts';
 import { findProducers, inheritArtifacts } from '../files/files.ts';
 import type { LeaseTracker } from '../lifecycle/lease-tracker.ts';
 import type { ArrayProgress } from '../model/array-progress.ts';
+import { withInput } from '../model/calls.ts';
 import { Condition } from '../model/condition.ts';
 import { buildRetryKey } from '../model/identity.ts';
 import { applyChanges, validateChanges } from '../model/request.ts';
@@ -361,7 +362,7 @@ function resubmit(
     priorityMax,
     request: applyChanges(
       {
-        ...request,
+        ...withInput(task),
         priority,
         held: undefined,
         beginAtMs,

@@ -18,6 +18,7 @@ import type { TaskReplies } from '#protocol/tasks/task-api.ts';
 import type { AttemptView, ExecutionView } from '#protocol/tasks/task-views.ts';
 import { getAttempt } from '../model/earlier-attempts.ts';
 import type { Task } from '../model/task.ts';
+import { readCallOutput } from './call-output.ts';
 
 type Refuse = (error: MesozooError) => void;
 
@@ -73,6 +74,11 @@ export class TaskIo {
     validateRank(task, rank);
     const attempt = range.attempt === undefined ? task.attempt : getAttempt(task, range.attempt);
     if (attempt === undefined) throw createNoOutputError(task);
+    if (task.call !== undefined) {
+      const { data, ...position } = readCallOutput(task, range);
+      respond({ ...toDataField(data, respond.format), ...position });
+      return;
+    }
     const target = locateRank(attempt, rank);
     this.relay.readOutput(
       target,
@@ -102,6 +108,11 @@ export class TaskIo {
     const { isFinal, isActive } = task.chart;
     const sendReply = (offsets = { stdoutOffset: 0, stderrOffset: 0 }) =>
       respond({ taskId: task.id, leaseMs, ...offsets });
+    // Nothing is published for a call, so its followers poll.
+    if (task.call !== undefined) {
+      sendReply();
+      return;
+    }
     if (!isFinal) {
       const leases = this.leases.get(task) ?? new Map<string, Lease>();
       const untilMs = this.clock.monotonicMs() + leaseMs;

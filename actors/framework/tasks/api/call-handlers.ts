@@ -7,13 +7,15 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { FunctionView } from '#protocol/tasks/calls/call-api.ts';
 import { parseSubmission } from '#protocol/tasks/parse-submission.ts';
-import { buildCallId } from '../model/calls.ts';
+import type { PlanReply } from '#protocol/tasks/task-views.ts';
+import { buildCallId, getFunctionKey } from '../model/calls.ts';
 import { deriveTaskId, hashRequest } from '../model/identity.ts';
 import type { Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { mayCall } from '../store/function-store.ts';
 import { findTask } from '../store/task-store.ts';
 import { type CallEntry, deriveSuffix, encodeInputs } from '../submit/calls.ts';
+import { completePlan } from '../submit/plan.ts';
 import { validateRepeat } from '../submit/submit.ts';
 import type { TaskComponents } from './components.ts';
 import { resolveTaskNumbers } from './task-numbers.ts';
@@ -153,4 +155,26 @@ function listFunctions({ functions, calls }: TaskComponents, caller: Caller, aft
     views.push(view);
   }
   return { functions: views, more: views.length < found.length };
+}
+
+/** The dry run of a call. Throws as its submission would, unless a limit is reached. */
+export function planCall(
+  { callSubmitter, calls, taskStore, deps }: TaskComponents,
+  submission: Submission,
+  caller: Caller,
+): PlanReply {
+  const { template } = callSubmitter.check('plan', submission, [submission.request], caller);
+  const key = getFunctionKey(submission);
+  const worker = calls.registry
+    .listServing(key)
+    .values()
+    .find(({ freeSlots }) => freeSlots > 0);
+  const found =
+    worker === undefined || calls.slots.countQueued(key) > 0
+      ? ({ summary: 'it would wait for a worker', waitingFor: 'worker' } as const)
+      : {
+          summary: `it would run in a worker on ${worker.hostname}`,
+          would_run_on: { agentId: worker.agentId, hostname: worker.hostname },
+        };
+  return completePlan({ taskStore, clock: deps.ports.clock }, template, found);
 }

@@ -13,6 +13,7 @@ import type { UseTracker } from '../history/use-tracker.ts';
 import type { TaskEventPublisher } from '../lifecycle/events.ts';
 import type { MetricsCollector } from '../lifecycle/metrics.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
+import type { ExplainDeps } from '../queries/explain.ts';
 import type { SearchService } from '../search/search-service.ts';
 import type { FunctionStore } from '../store/function-store.ts';
 import type { TaskStore } from '../store/task-store.ts';
@@ -40,6 +41,7 @@ export interface TaskComponents {
   readonly uses: UseTracker;
   readonly archiver: Archiver;
   readonly health: HistoryHealth;
+  readonly explainDeps: Omit<ExplainDeps, 'caller'>;
   readonly functions: FunctionStore;
   readonly calls: CallDispatcher;
   readonly callSubmitter: CallSubmitter;

@@ -30,10 +30,9 @@ import {
 } from '../actions/retry.ts';
 import { signalTask } from '../actions/signal.ts';
 import { suspendTask } from '../actions/suspend.ts';
-import { explainCall } from '../calls/explain.ts';
 import { grantOutput, grantTaskFiles, listInputs, requireTaskOnHost } from '../files/files.ts';
 import { toResourceRequest } from '../lifecycle/translation.ts';
-import type { Call } from '../model/calls.ts';
+import { refuseForCall } from '../model/calls.ts';
 import { deriveTaskId } from '../model/identity.ts';
 import { applyChanges } from '../model/request.ts';
 import type { SealedRequest, Submission } from '../model/submission.ts';
@@ -58,6 +57,7 @@ import { needsMarker, planTask } from '../submit/plan.ts';
 import { sealRequest } from '../submit/secrets.ts';
 import { resolveSourceOf } from '../submit/sources.ts';
 import { submitTask, validateRepeat } from '../submit/submit.ts';
+import { planCall } from './call-handlers.ts';
 import type { TaskComponents } from './components.ts';
 import { publishRejection } from './rejections.ts';
 
@@ -77,7 +77,7 @@ export function createTaskHandlers(
   const { taskStore, lifecycle, output, directories, deps, archiver, health } = framework;
   const { clock, random } = deps.ports;
   const { leases } = lifecycle;
-  const { admission, uses, callSubmitter } = framework;
+  const { admission, uses, callSubmitter, explainDeps } = framework;
   const { launches, getTimeLimits, getDefaultMemory, getRecordBytesMax } = deps;
   const actionDeps = { admission, clock, lifecycle, taskStore, getTimeLimits, getDefaultMemory };
   const submitDeps = { ...actionDeps, callSubmitter, random, getRecordBytesMax };
@@ -120,7 +120,7 @@ export function createTaskHandlers(
   };
   /** Both throw NO_TASK or NOT_ALLOWED. */
   const findAccessible = (caller: Caller, taskId: string) =>
-    requireProcessAccess(caller, findTask(taskStore, taskId));
+    refuseForCall(requireProcessAccess(caller, findTask(taskStore, taskId)));
   const findControllable = (caller: Caller, taskId: string) =>
     requireControl(caller, findTask(taskStore, taskId));
   /** An element that is not a task yet becomes one, so that it can differ from its array. */
@@ -131,8 +131,6 @@ export function createTaskHandlers(
       lifecycle.arrays.createEarly(requireControl(caller, array), Number(index));
     return findControllable(caller, taskId);
   };
-  const describeCall = (task: Call) =>
-    explainCall(framework.calls, framework.functions, clock, task);
   const toStateReply = ({ id, chart }: Task) => ({ taskId: id, state: chart.state });
   /** For an action that reaches the elements of an array in slices. */
   const replyAfterElements = <Request>(
@@ -207,10 +205,7 @@ export function createTaskHandlers(
           const page = filter.numbers ? { ...listed, nowMs: clock.wallMs() } : listed;
           respond(warnings.length === 0 ? page : { ...page, warnings });
         };
-        const toView = createProjection(
-          { deps, taskStore, launches, clock, caller },
-          filter.fields,
-        );
+        const toView = createProjection({ ...explainDeps, deps, caller }, filter.fields);
         framework.scans.answer(listTasks(taskStore, filter, toView), sendReply, refuse);
       },
     },
@@ -314,7 +309,11 @@ export function createTaskHandlers(
     },
     'task.suspend': ({ taskId, suspended }, caller) =>
       toStateReply(
-        suspendTask({ ...actionDeps, caller }, findControllable(caller, taskId), suspended),
+        suspendTask(
+          { ...actionDeps, caller },
+          refuseForCall(findControllable(caller, taskId)),
+          suspended,
+        ),
       ),
     'task.payload': {
       handle: ({ taskId, path }, { caller, respond, refuse }) => {
@@ -332,17 +331,14 @@ export function createTaskHandlers(
       handle: (request, { caller, respond, refuse }) =>
         signalTask(
           launches.relay,
-          findControllable(caller, request.taskId),
+          refuseForCall(findControllable(caller, request.taskId)),
           request,
           respond,
           refuse,
         ),
     },
     'task.explain': ({ taskId }, caller) =>
-      explainTask(
-        { taskStore, launches, clock, caller, uses, explainCall: describeCall },
-        findTask(taskStore, taskId),
-      ),
+      explainTask({ ...explainDeps, caller, uses }, findTask(taskStore, taskId)),
     'task.wait': {
       handle: (request, { caller, respond, refuse }) =>
         framework.waits.add(request, caller, respond, refuse),
@@ -356,6 +352,8 @@ export function createTaskHandlers(
     'task.plan': {
       handle: (body, { caller, respond, refuse }) => {
         const owner = caller.name;
+        if (body.function !== undefined)
+          return respond(planCall(framework, { request: body, owner }, caller));
         const request = quotePlaceholders(body as TaskRequest);
         const written = resolveSourceOf({ request, owner }, framework.lookUpSource);
         checkUnreplacedBraces(written);

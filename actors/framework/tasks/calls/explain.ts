@@ -35,7 +35,7 @@ export function explainCall(
       ...(isLimited && { waitEndsAtMs: Math.round(clock.wallMs() + leftMs) }),
     };
   }
-  if (task.call.queuedWith === undefined) return undefined;
+  if (task.chart.value !== 'queued') return undefined;
   const key = getFunctionKey(task);
   const service = functions.all.get(key)?.service ?? 'SERVICE';
   const open = [...registry.listServing(key)].filter(({ isOpen }) => isOpen);

@@ -5,12 +5,12 @@
 
 import type { Call } from '../model/calls.ts';
 import { getFunctionKey } from '../model/calls.ts';
-import { CallQueue } from './call-queue.ts';
+import { TaskQueue } from '../model/task-queue.ts';
 import type { Worker } from './worker.ts';
 
 export class SlotAllocator {
   /** By qualified name, the function that was served longest ago first. No queue is empty. */
-  private readonly queues = new Map<string, CallQueue>();
+  private readonly queues = new Map<string, TaskQueue<Call>>();
   private readonly listServing: (functionKey: string) => ReadonlySet<Worker>;
 
   constructor(listServing: (functionKey: string) => ReadonlySet<Worker>) {
@@ -21,23 +21,16 @@ export class SlotAllocator {
     return this.queues.get(functionKey)?.size ?? 0;
   }
 
-  listQueued(): Iterable<[functionKey: string, queue: { readonly size: number }]> {
-    return this.queues;
-  }
-
   /** A call that is queued already moves to its new priority. */
   enqueue(task: Call): void {
-    if (task.call.queuedWith === task.request.priority) return;
-    this.dequeue(task);
-    this.queues.getOrInsertComputed(getFunctionKey(task), () => new CallQueue()).add(task);
+    this.queues.getOrInsertComputed(getFunctionKey(task), () => new TaskQueue()).add(task);
   }
 
   dequeue(task: Call): void {
-    if (task.call.queuedWith === undefined) return;
     const key = getFunctionKey(task);
-    const queue = this.queues.get(key)!;
-    queue.delete(task);
-    if (queue.size === 0) this.queues.delete(key);
+    const queue = this.queues.get(key);
+    queue?.delete(task);
+    if (queue?.size === 0) this.queues.delete(key);
   }
 
   /**

@@ -37,7 +37,7 @@ export interface ArrayControllerDeps {
   readonly clock: Clock;
   readonly taskStore: TaskStore;
   readonly lifecycle: TaskTransitions;
-  readonly requests: ResourceRequests;
+  readonly requests: Pick<ResourceRequests, 'enqueue' | 'dequeue'>;
 }
 
 export class ArrayController {

@@ -21,6 +21,7 @@ export function mayPrefetch(task: Task): boolean {
     request.requeue !== false &&
     element?.array.request.array?.maxFails === undefined &&
     !request.singleton &&
+    request.throttle === undefined &&
     constraints.every(({ unique, atMost }) => (unique ?? atMost) === undefined) &&
     isNew(task)
   );

@@ -47,6 +47,7 @@ import type { MetricsCollector } from './metrics.ts';
 import { recallRejections } from './prerequisites.ts';
 import type { ResourceRequests } from './resource-requests.ts';
 import { adaptAdvice, PAST_DEADLINE, withCause } from './statuses.ts';
+import { isThrottled, Throttles } from './throttles.ts';
 import { TimerQueue } from './timer-queue.ts';
 
 export interface LifecycleDeps {
@@ -85,6 +86,7 @@ export interface TaskObserver {
 export class TaskLifecycle implements TaskTransitions {
   readonly arrays: ArrayController;
   readonly leases: LeaseTracker;
+  readonly throttles: Throttles;
   private readonly deps: LifecycleDeps;
   private readonly dependencies: DependencyTracker;
   /** In monotonic time. */
@@ -97,7 +99,12 @@ export class TaskLifecycle implements TaskTransitions {
   constructor(deps: LifecycleDeps) {
     this.deps = deps;
     const shared = { ...deps, lifecycle: this };
-    this.arrays = new ArrayController(shared);
+    this.throttles = new Throttles(deps.clock, (task) => this.requestPlace(task));
+    const requests = {
+      enqueue: (task: Task) => this.joinQueue(task),
+      dequeue: (task: Task) => this.leaveQueue(task),
+    };
+    this.arrays = new ArrayController({ ...shared, requests });
     this.dependencies = new DependencyTracker(shared);
     this.leases = new LeaseTracker(shared);
   }
@@ -150,6 +157,7 @@ export class TaskLifecycle implements TaskTransitions {
     this.inspected?.changed(task, event);
     if (next.value !== 'blocked') this.dependencies.unpin(task);
     if (event === 'LAUNCHED') this.dependencies.markEnded(task);
+    if (event === 'LAUNCHED' && isThrottled(task)) this.throttles.onLaunched(task);
     for (const action of actions) this.runAction(action, task);
     const waitsAgain = before.isActive && !next.isActive;
     if (waitsAgain && (task.holdCause ?? describeRequeueLimit(task)) !== undefined)
@@ -351,8 +359,7 @@ export class TaskLifecycle implements TaskTransitions {
         this.enqueue(task);
         return;
       case 'dequeue':
-        if (isCall(task)) deps.calls.dequeue(task);
-        else deps.requests.dequeue(task);
+        this.leaveQueue(task);
         return;
       case 'scheduleRetry':
         this.scheduleRetry(task, getRejectionDelayMs(task) ?? this.chooseRetryDelayMs(task));
@@ -366,6 +373,7 @@ export class TaskLifecycle implements TaskTransitions {
         else this.stopArray(task);
         return;
       case 'freeResources':
+        if (isThrottled(task)) this.throttles.onAttemptEnded(task);
         // An array has no attempt, nor has a prefetched task that was taken back.
         if (task.attempt !== undefined) deps.metrics.onFreed(task, task.attempt.resources);
         return;
@@ -381,8 +389,23 @@ export class TaskLifecycle implements TaskTransitions {
   private enqueue(task: Task): void {
     if (task.array !== undefined) this.arrays.advance(task);
     else if (task.element?.array.array?.parked.has(task)) this.arrays.onParkedQueued(task);
-    else if (isCall(task)) this.deps.calls.enqueue(task);
+    else this.joinQueue(task);
+  }
+
+  private joinQueue(task: Task): void {
+    if (isThrottled(task)) this.throttles.enqueue(task);
+    else this.requestPlace(task);
+  }
+
+  private requestPlace(task: Task): void {
+    if (isCall(task)) this.deps.calls.enqueue(task);
     else this.deps.requests.enqueue(task);
+  }
+
+  private leaveQueue(task: Task): void {
+    if (isThrottled(task)) this.throttles.dequeue(task);
+    if (isCall(task)) this.deps.calls.dequeue(task);
+    else this.deps.requests.dequeue(task);
   }
 
   private killAttempt(task: Task): void {

@@ -1,6 +1,7 @@
 /** What only the tasks have that are calls of a function: their ids, requests and records. */
 
 import { toStoredName } from '#protocol/auth/owned-names.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { CallState, Task } from './task.ts';
@@ -9,6 +10,16 @@ export type Call = Task & { readonly call: CallState };
 
 export function isCall(task: Task): task is Call {
   return task.call !== undefined;
+}
+
+/** For what needs a process or a sandbox. Returns any other task, and throws BAD_REQUEST for a call. */
+export function refuseForCall(task: Task): Task {
+  if (!isCall(task)) return task;
+  const worker = task.attempt?.worker?.split('.')[0];
+  throw new MesozooError(
+    'BAD_REQUEST',
+    `task ${task.id} is a call, and has no process or files of its own: use those of its worker${worker ? `, task ${worker}` : ''}`,
+  );
 }
 
 /**

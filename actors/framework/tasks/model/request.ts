@@ -46,6 +46,14 @@ export function validateChanges(id: string, request: TaskRequest, changes: TaskC
   for (const field of ['atOnce', 'maxFails'] as const)
     if (request.array === undefined && changes[field] !== undefined)
       throw new MesozooError('BAD_REQUEST', `${field}: task ${id} is not an array`);
+  const workerField = (['queue', 'resources', 'constraints', 'singleton'] as const).find(
+    (field) => changes[field] !== undefined,
+  );
+  if (request.function !== undefined && workerField !== undefined)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `${workerField}: task ${id} is a call, which runs with the settings of its worker's service`,
+    );
   if (request.revocable && changes.requeue === false)
     throw new MesozooError(
       'BAD_REQUEST',

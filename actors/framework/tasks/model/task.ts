@@ -84,8 +84,6 @@ export interface CallState {
   storedLength: number;
   /** It was submitted together with the previous call, and must be committed with it. */
   readonly continuesRequest?: boolean;
-  /** Set while it waits for a slot: the priority with which it was queued. */
-  queuedWith?: number | undefined;
 }
 
 /**

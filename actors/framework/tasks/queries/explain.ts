@@ -13,6 +13,7 @@ import { formatRequeue } from '#protocol/tasks/text/format-result.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { findProducers } from '../files/files.ts';
 import { listPrerequisites } from '../lifecycle/prerequisites.ts';
+import type { Throttles } from '../lifecycle/throttles.ts';
 import { formatMissingDirectory } from '../lifecycle/translation.ts';
 import { toArrayView } from '../model/array-progress.ts';
 import { type Call, isCall } from '../model/calls.ts';
@@ -29,6 +30,7 @@ import {
 } from '../store/retries.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { mayControlTask } from './authorization.ts';
+import { explainThrottle } from './explain-throttle.ts';
 
 export interface ExplainDeps {
   readonly taskStore: TaskStore;
@@ -36,8 +38,8 @@ export interface ExplainDeps {
   readonly clock: Clock;
   readonly caller: Caller;
   readonly uses?: { hasLostArtifacts(task: Task): boolean } | undefined;
-  /** Without it, a call's explanation has only its state. */
-  readonly explainCall?: (task: Call) => Explanation | undefined;
+  readonly throttles: Pick<Throttles, 'explain'>;
+  readonly explainCall: (task: Call) => Explanation | undefined;
   /** Skips computing the queue position, which is expensive. */
   readonly skipQueuePosition?: boolean;
 }
@@ -98,7 +100,9 @@ function explainCurrentState(deps: ExplainDeps, task: Task): ExplainReply {
     state: chart.state,
     ...(mayControl && directory && { directory }),
   };
-  if (isCall(task)) return { ...common, ...known, ...deps.explainCall?.(task) };
+  const throttled = deps.throttles.explain(task);
+  if (throttled) return { ...common, ...known, ...explainThrottle(task, throttled, mayControl) };
+  if (isCall(task)) return { ...common, ...known, ...deps.explainCall(task) };
   const unreachableRank = task.attempt?.ranks?.find(({ state }) => state === 'TASK_UNREACHABLE');
   const reply =
     task.chart.value === 'queued'

@@ -61,6 +61,7 @@ export class Admission {
     const { deps } = this;
     const { owner, request } = candidate;
     const applies: Applies = (check) => !isExempt(entrance, check);
+    this.requireFinalized(request);
     if (request.function !== undefined) return void this.authorizeCall(owner, applies);
     if (isSender(request)) {
       if (applies('noSender')) throw createFixedSenderError(request);
@@ -94,14 +95,17 @@ export class Admission {
     if (role !== undefined) this.authorizeCaller(caller, role, () => true);
   }
 
+  private requireFinalized({ function: called, throttle, retry }: TaskRequest): void {
+    if ((called ?? throttle ?? retry.jitter) === undefined || this.deps.isEnabled('calls')) return;
+    throw new MesozooError(
+      'NOT_FINALIZED',
+      'calls, throttles and jitter need the cluster version 1.6: run "mesozoo upgrade finalize"',
+    );
+  }
+
   /** A call takes no resources of a role. Its function says who may call it (submit/calls.ts). */
   private authorizeCall(owner: string, applies: Applies): void {
-    const { isEnabled, serviceHost, getCaller } = this.deps;
-    if (!isEnabled('calls'))
-      throw new MesozooError(
-        'NOT_FINALIZED',
-        'function: calls need the cluster version 1.6: run "mesozoo upgrade finalize"',
-      );
+    const { serviceHost, getCaller } = this.deps;
     if (owner !== LOCAL_USER && applies('activeOwner') && !serviceHost.maySubmit(owner))
       requirePermission(getCaller(owner), 'submit');
   }

@@ -44,7 +44,7 @@ function hasSameSettings(a: Record<string, unknown>, b: Record<string, unknown>)
 }
 
 function buildTemplate(written: TaskRequest, declared: DeclaredFunction): TaskRequest {
-  const { input, idempotencyKey, inheritsRetry, ...settings } = written;
+  const { input, idempotencyKey, inheritsRetry, singleton, ...settings } = written;
   const { retry, timeoutSeconds, retentionSeconds } = declared.declaration;
   const template: TaskRequest = {
     ...settings,
@@ -65,11 +65,14 @@ function buildTemplate(written: TaskRequest, declared: DeclaredFunction): TaskRe
 }
 
 function chooseThrottle(
-  { throttle }: TaskRequest,
+  { throttle, singleton, name }: TaskRequest,
   { declaration, owner }: DeclaredFunction,
 ): TaskRequest['throttle'] {
   // A retry repeats the request of an earlier call, with the limit that its function had then.
-  const written = throttle?.owner === undefined ? throttle : undefined;
+  const own = throttle?.owner === undefined ? throttle : undefined;
+  if (singleton && own !== undefined)
+    throw new MesozooError('BAD_REQUEST', 'singleton: it is a throttle, so give only one of both');
+  const written = singleton ? { key: name, atOnce: 1 } : own;
   if (declaration.throttle === undefined) return written;
   if (written !== undefined)
     throw new MesozooError(

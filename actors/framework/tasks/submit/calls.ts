@@ -5,9 +5,7 @@ import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { Caller } from '#actors/shared/auth/caller.ts';
 import { toStoredName } from '#protocol/auth/owned-names.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
 import type { TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
 import { buildCallId, buildCallRequest, type Call } from '../model/calls.ts';
 import { createTaskChart } from '../model/chart.ts';
@@ -57,25 +55,14 @@ export class CallSubmitter {
     caller?: Caller,
     getSuffix: (inputs: readonly (string | undefined)[]) => string = () => this.getOwnSuffix(),
   ): Call[] {
-    const { admission, taskStore, lifecycle, ports, getCaller } = this.deps;
+    const { taskStore, lifecycle, ports } = this.deps;
     const { owner, trace, holdCause, usesReserve } = submission;
-    admission.admit(entrance, submission, caller);
-    const user = getCaller(owner);
-    const declared = this.findFunction(submission.request.function!, user);
-    const template = toTemplate(submission.request, declared, user);
-    const inputs = encodeInputs(entries);
-    const throttleKeys = entries.map(({ input }) => findThrottleKey(declared, input));
+    const { template, inputs, throttleKeys } = this.check(entrance, submission, entries, caller);
     const first = taskStore.nextNumber();
     const suffix = getSuffix(inputs);
     const ids = entries.map(({ idempotencyKey: key }, index) =>
       key === undefined ? buildCallId(first + index, suffix) : deriveTaskId(key, owner),
     );
-    const cycle = normalizeDependencies(template).find(({ taskId }) =>
-      ids.includes(taskId as TaskId),
-    );
-    if (cycle !== undefined)
-      throw new MesozooError('DEPENDENCY_CYCLE', `the task ${cycle.taskId} would depend on itself`);
-    validateDependencies(taskStore, template);
     lifecycle.leases.requireLive({ request: template });
     taskStore.liveLimit.requireRoomForCalls(owner, template, inputs, usesReserve);
     const atMs = ports.clock.wallMs();
@@ -107,6 +94,24 @@ export class CallSubmitter {
       lifecycle.admit(task, { atMs });
       return task;
     });
+  }
+
+  /** Applies the checks that need no id, and changes nothing. */
+  check(
+    entrance: Entrance,
+    submission: Submission,
+    entries: readonly CallEntry[],
+    caller?: Caller,
+  ) {
+    const { admission, taskStore, getCaller } = this.deps;
+    admission.admit(entrance, submission, caller);
+    const user = getCaller(submission.owner);
+    const declared = this.findFunction(submission.request.function!, user);
+    const template = toTemplate(submission.request, declared, user);
+    const inputs = encodeInputs(entries);
+    const throttleKeys = entries.map(({ input }) => findThrottleKey(declared, input));
+    validateDependencies(taskStore, template);
+    return { template, inputs, throttleKeys };
   }
 
   private findFunction(reference: string, user: Caller) {

@@ -1,5 +1,5 @@
 import type { DirectoryResult } from '#actors/client/system/bundled-framework.ts';
-import type { LaunchHost } from '#actors/client/system/launch-host.ts';
+import type { Explanation, LaunchHost } from '#actors/client/system/launch-host.ts';
 import type { Clock } from '#actors/ports/actor.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
 import type { PlanReply } from '#protocol/tasks/task-views.ts';
@@ -22,9 +22,18 @@ export function planTask(
   directoryAgents?: readonly AgentId[],
 ): PlanReply {
   validateDependencies(taskStore, request);
-  const { dependencies, open, impossibleReason } = summarizeDependencies(taskStore, request);
   const requested = toResourceRequest({ request, owner }, directoryAgents);
   const found = launches.dryRun(requested, toLendingFields({ request }));
+  return completePlan({ taskStore, clock }, request, found);
+}
+
+/** Adds what the task would wait for before it is queued. `found` says where it would run now. */
+export function completePlan(
+  { taskStore, clock }: Omit<PlanDeps, 'launches'>,
+  request: Task['request'],
+  found: Partial<Omit<PlanReply, 'runsNow' | 'number'>> & Pick<Explanation, 'would_run_on'>,
+): PlanReply {
+  const { dependencies, open, impossibleReason } = summarizeDependencies(taskStore, request);
   const { would_run_on: placement, summary = 'it would wait for its turn', ...rest } = found;
   const common = { runsNow: false, number: taskStore.nextNumber() };
   const blocked = { ...common, waitingFor: 'dependencies', dependencies } as const;
