@@ -57,6 +57,8 @@ const rows: readonly Row[] = [
   ['framework.call', 'ownerAlone', { type: 'REVIVE', framework_id, stream_id }],
   ['task.submit', 'submitters', request()],
   ['task.plan', 'submitters', request()],
+  ['task.functions', 'everybody', {}],
+  ['task.submitCalls', 'submitters', { call: { function: 'f' }, calls: [{ idempotencyKey: 'k' }] }],
   ['task.submit', 'submitters', request({ dependsOn: [waiting] })],
   ...all.map((taskId): Row => ['task.get', 'everybody', { taskId }]),
   ...all.map((taskId): Row => ['task.explain', 'everybody', { taskId }]),
@@ -269,8 +271,8 @@ describe.each(rows)('%s (%s) %j', (name, rule, payload) => {
         /NOT_ALLOWED|AUTH_FAILED|UNKNOWN_FIELD/,
       );
       if (user !== 'nil' && user !== 'eve') continue;
-      // Host requests need a supervisor, which this cluster lacks.
-      if (name !== 'host.list') expect(answer.error).toBeUndefined();
+      // Host requests need a supervisor, and calls a worker, which this cluster lacks.
+      if (name !== 'host.list' && name !== 'task.submitCalls') expect(answer.error).toBeUndefined();
       expect(JSON.stringify(answer)).not.toMatch(new RegExp(`${SECRET}|${MESSAGE}`));
     }
   });

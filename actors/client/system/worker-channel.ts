@@ -17,6 +17,8 @@ export interface WaitingCall {
 export interface WorkerChannel {
   /** Receives the reports of connected agents. Nothing has checked that the attempt is theirs. */
   onReport: ((report: AgentMessages['callReport']) => void) | undefined;
+  /** Lists the agents for which calls may wait. An operator must be able to mark them as gone. */
+  listAgents: (() => Iterable<AgentId>) | undefined;
   /** Sends at once, so call it after the commit. */
   send(agentId: AgentId, attemptId: AttemptId, order: Omit<WorkerOrder, 'epoch'>): void;
   getReachability(agentId: AgentId): AgentReachability;

@@ -528,7 +528,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   }
 
   *listServiceAgents(): Generator<string> {
-    for (const { agentId } of this.calls.registry.all.values()) yield agentId;
+    yield* this.deps.workers.listAgents!();
     for (const { binding, unconfirmed = [], volatile } of this.services.store.services.values()) {
       if (binding !== undefined) yield binding.agentId;
       for (const { agentId } of [...unconfirmed, ...volatile.lastEnds.values()])

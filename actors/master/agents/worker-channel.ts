@@ -24,6 +24,7 @@ export interface AgentWorkerChannelDeps {
 
 export class AgentWorkerChannel implements WorkerChannel {
   onReport: WorkerChannel['onReport'];
+  listAgents: WorkerChannel['listAgents'];
   private readonly deps: AgentWorkerChannelDeps;
 
   constructor(deps: AgentWorkerChannelDeps) {

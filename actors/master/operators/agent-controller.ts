@@ -11,6 +11,7 @@ import {
 import { formatVolumeList } from '#protocol/cluster/volume-usage.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { AgentId } from '#protocol/core/ids.ts';
+import type { WorkerChannel } from '../../client/system/worker-channel.ts';
 import type { CommitSlicer, WeightedSteps } from '../../core/commit-slicer.ts';
 import type { Clock, Logger, TrustedClock } from '../../ports/actor.ts';
 import type { CatalogPublisher } from '../agents/catalog-publisher.ts';
@@ -39,6 +40,7 @@ export interface AgentControllerDeps extends LeavingHostsDeps {
   readonly liveness: Pick<LivenessMonitor, 'withdraw' | 'remove'>;
   readonly messenger: AgentMessenger;
   readonly mover: VolumeMover;
+  readonly workers: Pick<WorkerChannel, 'listAgents'>;
   readonly catalog: Pick<CatalogPublisher, 'listener'>;
   readonly offers: Pick<OfferManager, 'rescindOfAgent'>;
   readonly afterCommit: (effect: () => void) => void;
@@ -220,12 +222,13 @@ export class AgentController {
 
   /**
    * Returns the agents that have registered with this leader, that belong to a host, that have a
-   * maintenance record, or that a service waits for.
+   * maintenance record, or that a service or call waits for.
    */
   ids(): ReadonlySet<AgentId> {
     const { agents, hosts, maintenance, catalog } = this.deps;
     hosts.refresh();
     const ids = new Set(catalog.listener?.listAwaitedAgents() as AgentId[] | undefined);
+    for (const agentId of this.deps.workers.listAgents?.() ?? []) ids.add(agentId);
     // Includes recovered agents that have tasks but have not reregistered yet.
     for (const agent of agents.all())
       if (agent.info !== undefined || agent.attempts.size > 0) ids.add(agent.id);

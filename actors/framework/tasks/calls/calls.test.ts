@@ -35,9 +35,9 @@ describe('a call', () => {
     const task = { name: 'nightly', function: 'echo', input: 'a-secret-input' };
     expect(cluster.ask('cron.add', { schedule: '@yearly', task }).error).toBeUndefined();
     cluster.changeLeader();
-    const { taskId } = cluster.ask('cron.run', { name: 'nightly' });
+    const [{ taskId }] = cluster.ask('cron.run', { name: 'nightly' }).tasks as [{ taskId: string }];
     cluster.run(100);
-    expect(cluster.get(taskId as string).attempt!.result).toBe('a-secret-input');
+    expect(cluster.get(taskId).attempt!.result).toBe('a-secret-input');
     for (const { data } of cluster.coord.nodes.values())
       expect(Buffer.from(data ?? '').includes('a-secret-input')).toBe(false);
   });

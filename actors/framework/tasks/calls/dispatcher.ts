@@ -61,6 +61,7 @@ export class CallDispatcher implements CallRunner {
       onStarted: (task) => this.recordStart(task),
     });
     deps.workers.onReport = (report) => this.onReport(report);
+    deps.workers.listAgents = () => this.registry.all.values().map(({ agentId }) => agentId);
     deps.taskStore.changeListeners.push((task) => this.onTaskChanged(task));
   }
 
