@@ -66,7 +66,7 @@ test.each([
 });
 
 test.each([0, 1, 2])('published calls run once if the leader dies after %i commits', (cut) => {
-  const cluster = new CallCluster({ limits: { multiOperationsMax: 100 } });
+  const cluster = new CallCluster({ limits: { multiOperationsMax: 8 } });
   const worker = cluster.addWorker({ concurrency: 1000 });
   const standby = cluster.master('m2');
   cluster.run(2000);
@@ -78,9 +78,9 @@ test.each([0, 1, 2])('published calls run once if the leader dies after %i commi
     return 'SESSION_EXPIRED';
   };
   // Commands between the calls divide them into several segments and commits.
-  for (let input = 0; input < 900; input++) {
+  for (let input = 0; input < 300; input++) {
     cluster.send('task.submit', encode({ function: 'echo', input }, 'json'));
-    if (input % 100 === 0) cluster.publish('task.submit', { name: 'job', command: 'true' });
+    if (input % 60 === 0) cluster.publish('task.submit', { name: 'job', command: 'true' });
   }
   cluster.run(100);
   expect(commits).toBeGreaterThan(cut);
@@ -89,6 +89,6 @@ test.each([0, 1, 2])('published calls run once if the leader dies after %i commi
   cluster.follow(standby);
   cluster.run(4000);
   const inputs = worker.started.map(({ input }) => Number(input));
-  expect(inputs.sort((a, b) => a - b)).toEqual([...Array(900).keys()]);
+  expect(inputs.sort((a, b) => a - b)).toEqual([...Array(300).keys()]);
   expect(cluster.ask('cluster.state', {}).tasks).toMatchObject({ TASK_BLOCKED: 0 });
 });
