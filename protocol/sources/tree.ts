@@ -48,7 +48,7 @@ export type ObjectReader = (hash: ObjectHash) => Uint8Array | undefined;
 
 const DIRECTORY_MODE = 0o755;
 /**
- * A listing with at least this many entries ends after a name whose checksum is a multiple of it.
+ * A listing with at least this many entries ends after a name whose hash begins with a byte below 4.
  * The cuts thus depend on names, not on positions, and a new file changes few listings.
  */
 const LISTING_ENTRIES = 64;
@@ -86,7 +86,7 @@ export function buildSource(items: Iterable<SourceItem>, hash: HashFunction): Bu
     directories.set(name, object);
     return name;
   };
-  return { id: encodeDirectory(root, add), directories };
+  return { id: encodeDirectory(root, hash, add), directories };
 }
 
 /** Cuts data that is in memory into chunk objects. */
@@ -182,7 +182,11 @@ function createDirectory(): Directory {
   return { kind: 'directory', mode: DIRECTORY_MODE, children: new Map() };
 }
 
-function encodeDirectory({ children }: Directory, add: HashFunction): ObjectHash {
+function encodeDirectory(
+  { children }: Directory,
+  hash: HashFunction,
+  add: HashFunction,
+): ObjectHash {
   const listings: ObjectHash[] = [];
   let [entries, bytes] = [[] as Uint8Array[], 1];
   const endListing = () => {
@@ -192,22 +196,14 @@ function encodeDirectory({ children }: Directory, add: HashFunction): ObjectHash
   for (const [name, child] of [...children].sort(([a], [b]) => compareNames(a, b))) {
     const entry = encodeEntry(
       child.kind === 'directory'
-        ? { name, kind: child.kind, mode: child.mode, hash: encodeDirectory(child, add) }
+        ? { name, kind: child.kind, mode: child.mode, hash: encodeDirectory(child, hash, add) }
         : { ...child, name },
     );
     if (bytes + entry.length > OBJECT_BYTES_MAX) endListing();
     entries.push(entry);
     bytes += entry.length;
-    if (entries.length >= LISTING_ENTRIES && computeChecksum(name) % LISTING_ENTRIES === 0)
-      endListing();
+    if (entries.length >= LISTING_ENTRIES && hash(Buffer.from(name)) < '04') endListing();
   }
   if (entries.length > 0 || listings.length === 0) endListing();
   return listings.length === 1 ? listings[0]! : add(encodeIndex(listings));
-}
-
-/** The upper half of the 32-bit FNV-1a of the name's UTF-8; the lower bits are poorly mixed. */
-function computeChecksum(name: string): number {
-  let sum = 0x811c9dc5;
-  for (const byte of Buffer.from(name)) sum = Math.imul(sum ^ byte, 0x01000193);
-  return sum >>> 16;
 }

@@ -1,10 +1,11 @@
 /**
  * The backup file: a line that names the format, the manifest as a line of JSON, the tree's
- * snapshot, the tasks' secrets as JSON, the history's SQLite file, and the SHA-256 of all that.
+ * snapshot, the tasks' secrets as JSON, the history's SQLite file, the packs of the sources, each
+ * after its length, and the SHA-256 of all that.
  */
 
 import { createHash } from 'node:crypto';
-import { renameSync, statSync } from 'node:fs';
+import { readFileSync, renameSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { z } from 'zod';
@@ -22,6 +23,7 @@ const HEADER_BYTES_MAX = 64 * 1024;
 /** Follows the name of a backup that lacks task history, so that nobody takes it for a whole one. */
 export const INCOMPLETE_SUFFIX = '.incomplete';
 const CHECKSUM_BYTES = 32;
+const PACK_PREFIX_BYTES = 4;
 const CHUNK_BYTES = 1024 * 1024;
 
 const manifestSchema = z.object({
@@ -34,6 +36,8 @@ const manifestSchema = z.object({
   treeBytes: z.int().min(1),
   taskSecretsBytes: z.int().min(1),
   historyBytes: z.int().min(0),
+  /** Absent without sources. */
+  sourcesBytes: z.int().min(1).optional(),
   /** From `encryptSecrets`. Absent if the secrets were left out. */
   secrets: z.base64().optional(),
   /** Absent if a release up to 1.4 has taken the passphrase from its file without decoding it. */
@@ -51,6 +55,7 @@ export interface BackupContent
   readonly taskSecrets: TaskSecrets;
   /** A SQLite file that nobody writes. */
   readonly historyPath: string | undefined;
+  readonly packPaths: readonly string[];
 }
 
 export interface Backup {
@@ -58,13 +63,14 @@ export interface Backup {
   readonly image: StateImage;
   readonly taskSecrets: TaskSecrets;
   readHistory(): Iterable<Uint8Array>;
+  readPacks(): Iterable<Uint8Array>;
 }
 
 /** Writes `temporaryPath`, and renames it to `path` once it is durable. */
 export async function writeBackup(
   path: string,
   temporaryPath: string,
-  { image, taskSecrets, historyPath, ...fields }: BackupContent,
+  { image, taskSecrets, historyPath, packPaths, ...fields }: BackupContent,
 ): Promise<Manifest> {
   const reader = fromImage(image).snapshot(CHUNK_BYTES);
   const tree: Uint8Array[] = [];
@@ -79,13 +85,16 @@ export async function writeBackup(
     treeBytes: tree.reduce((sum, { length }) => sum + length, 0),
     taskSecretsBytes: sets.length,
     historyBytes: historyPath === undefined ? 0 : statSync(historyPath).size,
+    sourcesBytes:
+      packPaths.reduce((sum, one) => sum + PACK_PREFIX_BYTES + statSync(one).size, 0) || undefined,
   };
   const header = Buffer.from(
     `mesozoo backup ${formatVersions.backup}\n${JSON.stringify(manifest)}\n`,
   );
   const history =
     historyPath === undefined ? [] : readChunks(historyPath, 0, manifest.historyBytes);
-  await writeFile(temporaryPath, appendChecksum([header], tree, [sets], history), {
+  const content = appendChecksum([header], tree, [sets], history, encodePacks(packPaths));
+  await writeFile(temporaryPath, content, {
     mode: 0o600,
     flush: true,
   });
@@ -110,13 +119,16 @@ export function readBackup(path: string): Backup {
     const manifest = manifestSchema.parse(JSON.parse(json));
     const treeEnd = header.length + manifest.treeBytes;
     const historyStart = treeEnd + manifest.taskSecretsBytes;
-    if (historyStart + manifest.historyBytes !== contentBytes) throw new RangeError('wrong sizes');
+    const historyEnd = historyStart + manifest.historyBytes;
+    if (historyEnd + (manifest.sourcesBytes ?? 0) !== contentBytes)
+      throw new RangeError('wrong sizes');
     const sets = Buffer.from(readRangeSync(path, treeEnd, manifest.taskSecretsBytes));
     return {
       manifest,
       taskSecrets: taskSecretsSchema.parse(JSON.parse(sets.toString())),
       image: toImage(znodeStates.restore(readChunks(path, header.length, treeEnd))),
-      readHistory: () => readChunks(path, historyStart, contentBytes),
+      readHistory: () => readChunks(path, historyStart, historyEnd),
+      readPacks: () => decodePacks(path, historyEnd, contentBytes),
     };
   } catch (cause) {
     throw refuse(`cannot be loaded (${(cause as Error).message}): use the version that wrote it`);
@@ -131,6 +143,23 @@ function* appendChecksum(...parts: Iterable<Uint8Array>[]): Generator<Uint8Array
       yield chunk;
     }
   yield hash.digest();
+}
+
+function* encodePacks(paths: readonly string[]): Generator<Uint8Array> {
+  for (const path of paths) {
+    const pack = readFileSync(path);
+    const prefix = Buffer.alloc(PACK_PREFIX_BYTES);
+    prefix.writeUInt32BE(pack.length);
+    yield* [prefix, pack];
+  }
+}
+
+function* decodePacks(path: string, start: number, end: number): Generator<Uint8Array> {
+  for (let offset = start; offset < end;) {
+    const bytes = Buffer.from(readRangeSync(path, offset, PACK_PREFIX_BYTES)).readUInt32BE();
+    yield readRangeSync(path, offset + PACK_PREFIX_BYTES, bytes);
+    offset += PACK_PREFIX_BYTES + bytes;
+  }
 }
 
 function* readChunks(path: string, start: number, end: number): Generator<Uint8Array> {

@@ -23,9 +23,16 @@ import { encodeEntry } from '#actors/coord/znodes/codec/entry-codec.ts';
 import { startNewHistory } from '#actors/coord/znodes/image.ts';
 import { internAcl } from '#actors/coord/znodes/model/acl.ts';
 import { toImage, znodeStates } from '#actors/coord/znodes/state-machine.ts';
+import { toSourceKey } from '#actors/master/sources/names.ts';
+import { PackStore } from '#actors/master/sources/store/pack-store.ts';
+import { fetchSource } from '#actors/master/sources/testing/test-source.ts';
+import { Seal } from '#actors/shared/auth/seal.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
+import { encodeHashes } from '#protocol/sources/objects.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { systemRandom } from '#runtime/basics/random.ts';
 import { HISTORY_FILE, HistoryDatabase } from '#runtime/storage/history/database.ts';
+import { PackDirectory } from '#runtime/storage/sources/pack-directory.ts';
 import { DataDirectory } from '../config/data-directory.ts';
 import { replaceEntries, resumeReplacement, STAGING } from '../config/replacement.ts';
 import { bootstrapCluster } from '../install/compose/bootstrap.ts';
@@ -250,6 +257,43 @@ test('the secrets of tasks are restored, also at the second attempt', async () =
   await expect(resumeReplacement(target)).rejects.toThrow('has not finished');
   await restoreBackup(target, readBackup(at('file')), data.loadSecrets(), 1);
   expect(target.read(`master-1/${name}`)).toBe('sealed');
+});
+
+test('sources are restored from a master that has them undamaged, without unlisted ones', async () => {
+  const secrets = data.loadSecrets();
+  const openStore = (directory: DataDirectory, master: string) => {
+    mkdirSync(directory.resolve(master), { recursive: true });
+    const files = new PackDirectory(directory.resolve(`${master}/sources`), () => undefined);
+    const seal = new Seal(`system:${secrets.system}`);
+    const store = new PackStore({ files, seal, random: systemRandom, monotonicMs: () => 0 });
+    return { files, store };
+  };
+  const owner = 'ada';
+  const { image } = readNewestState(data, 'decided');
+  data = createDirectory('with-sources');
+  const ids: string[] = [];
+  for (const master of ['master-1', 'master-2']) {
+    const { files, store } = openStore(data, master);
+    for (const [at, text] of ['listed', 'expired'].entries())
+      ids[at] = store.create({ owner, files: { f: text } });
+    await files.flush();
+  }
+  for (const path of globSync(data.resolve('master-1/sources/*')))
+    writeFileSync(path, readFileSync(path).subarray(0, -1));
+  const children = [ids[0]!, 'f'.repeat(64)].map((id) => `/${toSourceKey({ owner, id })}`);
+  for (const name of ['', ...children])
+    image.tree.restore({ ...image.tree.find('/')!.record(), path: treePaths.sources + name });
+  data.write('secrets.json', secrets);
+  await writeQuorum(data, image, [1]);
+  expect(await save()).toContain('lacks 1 of the sources');
+
+  const target = createDirectory('target');
+  await restoreBackup(target, readBackup(at('file')), secrets, 1);
+  const { store } = openStore(target, 'master-1');
+  const read = (hashes: readonly string[]) =>
+    store.read({ owner, id: ids[0]!, hashes: encodeHashes(hashes) })!.batch;
+  expect(fetchSource(ids[0]!, read)).toEqual({ f: 'listed' });
+  expect(store.verify({ owner, id: ids[1]! })).toHaveProperty('missing');
 });
 
 test('a backup that lacks task history fails, and keeps the rest under another name', async () => {

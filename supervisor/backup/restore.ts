@@ -32,6 +32,7 @@ import {
   writeQuorum,
 } from './new-quorum.ts';
 import { decryptSecrets } from './passphrase.ts';
+import { writeSourcePacks } from './sources.ts';
 import { writeTaskSecrets } from './task-secrets.ts';
 
 export interface SecretSources {
@@ -115,6 +116,7 @@ export function restoreBackup(
       staging.write('secrets.json', retireSecret(secrets));
       await writeQuorum(staging, image, listNumbers(coordCount));
       writeTaskSecrets(staging, backup.taskSecrets);
+      writeSourcePacks(staging, backup.readPacks());
       if (backup.manifest.historyBytes === 0) return;
       await writeFile(staging.resolve(`master-1/${HISTORY_FILE}`), backup.readHistory(), {
         mode: 0o600,

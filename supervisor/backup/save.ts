@@ -25,11 +25,13 @@ import { explainFileError, withFileErrors } from './file-errors.ts';
 import { assertSecretsMatch } from './new-quorum.ts';
 import { encryptSecrets, readPassphrase } from './passphrase.ts';
 import { assertRestorable } from './restorability.ts';
+import { findSourcePacks, type SourcePacks } from './sources.ts';
 import { copyHistory } from './task-history.ts';
 import { hasMasterData, readTaskSecrets } from './task-secrets.ts';
 
 const READ_ATTEMPTS_MAX = 20;
 const READ_RETRY_MS = 500;
+const PACK_ATTEMPTS_MAX = 3;
 
 export interface SaveOptions {
   /** Without it, the secrets are left out. */
@@ -78,15 +80,19 @@ export async function saveBackup(
     if (!hasMasterData(data))
       warn('the backup lacks the secrets of tasks: save it on a host that also has a master');
     const saved = lack === undefined ? path : path + INCOMPLETE_SUFFIX;
-    const manifest = await writeBackup(saved, join(temporary, 'backup'), {
-      clusterId: data.readCluster()!.clusterId,
-      image,
-      taskSecrets: readTaskSecrets(data),
-      historyPath: isCopied ? historyPath : undefined,
-      secrets: passphrase && encryptSecrets(secrets(), passphrase),
-      isPassphraseText: passphrase ? true : undefined,
-      newestSecretSha256: secrets().keyring?.known.map(hashSecret).at(-1),
-    });
+    const write = (packPaths: readonly string[]) =>
+      writeBackup(saved, join(temporary, 'backup'), {
+        clusterId: data.readCluster()!.clusterId,
+        image,
+        taskSecrets: readTaskSecrets(data),
+        historyPath: isCopied ? historyPath : undefined,
+        packPaths,
+        secrets: passphrase && encryptSecrets(secrets(), passphrase),
+        isPassphraseText: passphrase ? true : undefined,
+        newestSecretSha256: secrets().keyring?.known.map(hashSecret).at(-1),
+      });
+    const findPacks = () => findSourcePacks(data, image, getKeyring(secrets()));
+    const manifest = await writeWithPacks(findPacks, write, warn);
     if (data instanceof ComposeVolumes) inheritOwner(saved);
     if (lack !== undefined)
       throw new MesozooError(
@@ -104,6 +110,29 @@ export async function saveBackup(
     throw explainFileError(`save ${path}`, error);
   } finally {
     rmSync(temporary, { recursive: true, force: true });
+  }
+}
+
+/** A master that compacts its packs meanwhile replaces some of them, so we then start again. */
+async function writeWithPacks(
+  findPacks: () => SourcePacks,
+  write: (packPaths: readonly string[]) => Promise<Manifest>,
+  warn: SaveOptions['warn'],
+): Promise<Manifest> {
+  for (let attempt = 1; ; attempt++) {
+    const isLast = attempt === PACK_ATTEMPTS_MAX;
+    const { paths, lacking } = findPacks();
+    if (lacking > 0 && !isLast) continue;
+    try {
+      const manifest = await write(paths);
+      if (lacking > 0)
+        warn(
+          `the backup lacks ${lacking} of the sources, because no master of this host has them whole: see "mesozoo status", or save it on another host`,
+        );
+      return manifest;
+    } catch (error) {
+      if (isLast || paths.every((path) => existsSync(path))) throw error;
+    }
   }
 }
 

@@ -103,7 +103,7 @@ function buildRecordTargets(name: string, number: number): Record<string, Target
 const backupPath = join(directory, 'backup');
 await writeBackup(backupPath, `${backupPath}.new`, {
   ...{ clusterId: 'test', secrets: 'AAAA', image: toImage(state) },
-  ...{ taskSecrets: {}, historyPath: write('history', 'history') },
+  ...{ taskSecrets: {}, packPaths: [], historyPath: write('history', 'history') },
 });
 
 fuzz({

@@ -141,10 +141,10 @@ export interface SourceCatalog {
 
 export interface SourcesInUse {
   /**
-   * Lists the sources of live tasks, schedules and kept versions, with repetitions. `withEnded`
-   * adds those of the ended tasks that still have znodes, and visits all tasks.
+   * Lists sources, with repetitions. `live`: those of live tasks, schedules and deployed versions.
+   * `kept` adds the versions to roll back to, and `all` the ended tasks that still have znodes.
    */
-  list(withEnded: boolean): Iterable<SourceName>;
+  list(scope: 'live' | 'kept' | 'all'): Iterable<SourceName>;
   /** How long a task can be rerun after its znodes were removed. */
   readonly keptMs: number;
 }

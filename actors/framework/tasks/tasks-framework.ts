@@ -23,10 +23,8 @@ import {
 } from '../../client/system/bundled-framework.ts';
 import type { LaunchRecovery } from '../../client/system/launch-host.ts';
 import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
-import type { SourceName } from '../../ports/source-store.ts';
 import { toHolder } from '../../shared/auth/shared-limit.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
-import { listLiveVersions } from '../services/model/records.ts';
 import {
   findServiceSecretOwners,
   listDeliveries,
@@ -77,17 +75,17 @@ import { assertStateConsistent } from './model/task-consistency.ts';
 import { HeldTasks } from './queries/held-tasks.ts';
 import { TaskRecovery } from './recovery.ts';
 import { SearchService } from './search/search-service.ts';
+import { SourceUses } from './source-uses.ts';
 import { ArchivedTasks } from './store/archived-tasks.ts';
 import { FunctionStore } from './store/function-store.ts';
 import { SegmentLog } from './store/segment-log.ts';
 import { SegmentReader } from './store/segment-reader.ts';
 import { TaskEncryption } from './store/task-encryption.ts';
-import { findTask, type Orphan, TaskStore } from './store/task-store.ts';
+import { type Orphan, TaskStore } from './store/task-store.ts';
 import { Admission } from './submit/admission.ts';
 import { CallSubmitter } from './submit/calls.ts';
 import { TaskDirectories } from './submit/directories.ts';
 import type { Entrance } from './submit/entrances.ts';
-import type { SourceLookup } from './submit/sources.ts';
 import { submitTask } from './submit/submit.ts';
 
 export class TasksFramework implements BundledFramework, TaskComponents, TaskObserver {
@@ -115,6 +113,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   private readonly failedAttempts: FailedAttempts;
   private readonly reservationHolders: ReservationHolders;
   private readonly imageTasks: ImageTasks;
+  private readonly sourceUses: SourceUses;
+  readonly lookUpSource: TaskComponents['lookUpSource'] = (named) => this.sourceUses.lookUp(named);
   private readonly heldTasks = new HeldTasks();
   private readonly recovery: TaskRecovery;
   private readonly encryption: TaskEncryption;
@@ -239,6 +239,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     const schedules = new ApplicationSchedules(deps, admission, this.schedules);
     this.services = new ServicesFramework({ ...deps, tasks, schedules });
     taskStore.changeListeners.push(({ id }) => this.services.onTaskChanged(id));
+    const stores = { taskStore, schedules: this.schedules.store, services: this.services.store };
+    this.sourceUses = new SourceUses(stores, this.historyMs);
     this.notifications = new NotificationController(taskStore, submitAs('notification'));
     this.waits = new WaitRegistry(clock, taskStore);
     this.scans = new TimeSlicer(clock);
@@ -266,24 +268,6 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       ...others,
       'agent.request.images': ({ names }) => ({ needed: this.findNeededImages(names) }),
     };
-  }
-
-  readonly lookUpSource: SourceLookup = (reference) => {
-    if ('task' in reference) return findTask(this.taskStore, this.resolveTaskId(reference.task));
-    const service = this.services.store.get(reference.service);
-    return { owner: service.owner, request: listLiveVersions(service)[0]!.request };
-  };
-
-  private *listSources(withEnded: boolean): Generator<SourceName> {
-    yield* this.taskStore.liveLimit.sources.values();
-    for (const { owner, request } of withEnded ? this.taskStore.ended() : [])
-      if (request.source !== undefined) yield { owner, id: request.source };
-    for (const schedule of this.schedules.store.byName.values())
-      for (const { request } of listScheduledTasks(schedule.definition))
-        if (request.source !== undefined) yield { owner: getOwner(schedule), id: request.source };
-    for (const { owner, volatile } of this.services.store.services.values())
-      for (const { request } of volatile.versions.values())
-        if (request.source !== undefined) yield { owner, id: request.source };
   }
 
   private findNeededImages(names: readonly string[]): readonly string[] {
@@ -392,10 +376,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       findOwners: () => this.findSecretOwners([]),
       hasLiveTask: (id) => taskStore.liveLimit.secretSets.has(id),
     });
-    this.deps.sources.watchUse({
-      keptMs: this.historyMs,
-      list: (withEnded) => this.listSources(withEnded),
-    });
+    this.deps.sources.watchUse(this.sourceUses);
     this.deps.ports.log.info('tasks recovered', {
       tasks: taskStore.size,
       live: taskStore.liveCount,

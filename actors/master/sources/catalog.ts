@@ -90,9 +90,8 @@ export class CommittedSources implements SourceCatalog {
     this.touch(toSourceKey(source));
   }
 
-  /** Returns the keys of the sources that a live task, a schedule or a service needs. */
-  listNeeded(): Set<string> {
-    return new Set(Array.from(this.inUse!.list(false), toSourceKey));
+  listKeys(scope: Parameters<SourcesInUse['list']>[0]): Set<string> {
+    return new Set(Array.from(this.inUse!.list(scope), toSourceKey));
   }
 
   /**
@@ -105,7 +104,7 @@ export class CommittedSources implements SourceCatalog {
       ([key, { usedAtMs }]) => usedAtMs < recentMs && parseSourceKey(key).owner === owner,
     );
     if (old.length === 0) return false;
-    const needed = this.listNeeded();
+    const needed = this.listKeys('kept');
     const unused = old.filter(([key]) => !needed.has(key));
     unused.sort(([, a], [, b]) => a.usedAtMs - b.usedAtMs);
     for (const [key] of unused.slice(0, Math.ceil(unused.length / 2))) this.remove(key);
@@ -117,7 +116,7 @@ export class CommittedSources implements SourceCatalog {
     const { clock, trustedClock } = this.deps;
     if (this.uses.size === 0 || clock.uptimeMs() < this.expireAtUptimeMs) return;
     this.expireAtUptimeMs = clock.uptimeMs() + TOUCH_MS;
-    for (const key of new Set(Array.from(this.inUse!.list(true), toSourceKey))) this.touch(key);
+    for (const key of this.listKeys('all')) this.touch(key);
     const oldestMs = trustedClock.nowMs() - this.inUse!.keptMs - 2 * TOUCH_MS;
     for (const [key, { usedAtMs }] of this.uses) if (usedAtMs < oldestMs) this.remove(key);
   }

@@ -3,7 +3,7 @@
  * (anti-entropy), and sweeps what is not needed. Every master does so for itself, so no message can
  * delete the last copy of an object, or bring a deleted one back.
  */
-import type { CoordClient } from '#actors/client/contract.ts';
+import type { SessionClient } from '#actors/client/session/session-client.ts';
 import { TreeReader } from '#actors/client/tree-reader.ts';
 import type { Ports, Timer } from '#actors/ports/actor.ts';
 import { BoundedMap } from '#actors/shared/bounded-map.ts';
@@ -21,7 +21,7 @@ const SWEEP_MS = 3_600_000;
 export const PIN_MS = 600_000;
 
 interface ReconcilerDeps extends Pick<Ports, 'clock' | 'log'> {
-  readonly client: CoordClient;
+  readonly client: SessionClient;
   readonly local: LocalSources;
   readonly fetcher: SourceFetcher;
 }
@@ -35,6 +35,8 @@ export class SourceReconciler {
   /** The monotonic time at which each source was last part of a commit, whose znode may follow. */
   private readonly pins = new BoundedMap<string, number>(limits.sources);
   private readonly listings = new Map<Listing, TreeReader>();
+  /** The last listing, which has every write up to this zxid. */
+  private listed: { readonly zxid: number; readonly keys: ReadonlySet<string> } | undefined;
   private hasSession = false;
   private timer: Timer | undefined;
   private isComparing = false;
@@ -51,6 +53,7 @@ export class SourceReconciler {
   /** Call once the system's znodes exist. */
   beginSession(): void {
     this.hasSession = true;
+    this.listed = undefined;
     for (const done of [...this.listings.keys()]) this.listSources(done);
     this.compare();
   }
@@ -77,13 +80,18 @@ export class SourceReconciler {
     if (this.isComparing) return;
     this.isComparing = true;
     this.timer?.cancel();
-    const { clock, local } = this.deps;
+    const { clock, client, local } = this.deps;
     if (clock.uptimeMs() >= this.sweepAtUptimeMs && !local.isUnused) this.startSweep();
-    this.listSources((keys) => {
+    const zxid = client.pingedZxid;
+    const onListed: Listing = (keys) => {
+      this.listed = { zxid, keys };
       for (const known of [this.lacking, local.verified])
         for (const key of known) if (!keys.has(key)) known.delete(key);
       this.completeNext(keys.values());
-    });
+    };
+    // An idle cluster sends no requests.
+    if (this.listed?.zxid === zxid) onListed(this.listed.keys);
+    else this.listSources(onListed);
   }
 
   private completeNext(keys: Iterator<string>): void {

@@ -2,7 +2,7 @@
  * One master's replica of the sources, on leaders and standbys alike
  * (docs/design/sources.md#replication). It answers the other masters, and passes uploads on to them.
  */
-import type { CoordClient } from '#actors/client/contract.ts';
+import type { SessionClient } from '#actors/client/session/session-client.ts';
 import type { Ports } from '#actors/ports/actor.ts';
 import type { SourceStore } from '#actors/ports/source-store.ts';
 import type { SecretSource } from '#protocol/auth/keyring.ts';
@@ -34,7 +34,7 @@ export class SourceReplica {
   /** Lives as long as its ports. Without a store, the sources are held only in memory. */
   constructor(
     ports: Ports & { readonly sourceStore?: SourceStore | undefined },
-    client: CoordClient,
+    client: SessionClient,
     options: { cluster: string; masterId: string; digest: SecretSource },
   ) {
     const { clock, log, sourceStore = new MemorySourceStore(ports, options.digest) } = ports;

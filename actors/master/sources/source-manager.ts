@@ -161,7 +161,7 @@ export class SourceManager {
     yield* this.shares.listProblems();
     const { lacking } = this.deps.replica.reconciler;
     if (lacking.size === 0) return;
-    const lost = [...this.catalog.listNeeded().intersection(lacking)].map(parseSourceKey);
+    const lost = [...this.catalog.listKeys('live').intersection(lacking)].map(parseSourceKey);
     for (const [owner, { length }] of Map.groupBy(lost, ({ owner }) => owner))
       yield {
         code: 'SOURCE_MISSING',

@@ -191,6 +191,7 @@ function printManifest(platform: Platform, options: Options, title: string, mani
     ['cluster', shown.clusterId],
     ['tree', `${shown.znodes} znodes at zxid ${shown.zxid}`],
     ['history', `${Math.ceil(shown.historyBytes / 1024)} KiB`],
+    ['sources', `${Math.ceil((shown.sourcesBytes ?? 0) / 1024)} KiB`],
     ['secrets', secrets === undefined ? 'left out' : 'encrypted'],
   ]);
   print(platform, options, `${title}\n${details.trimEnd()}`, { ...shown, hasSecrets: !!secrets });
