@@ -40,13 +40,17 @@ const values = readOptions({
   rounds: { type: 'string', default: '3' },
   scale: { type: 'string', default: '1' },
   loads: { type: 'string', default: Object.keys(loads).join() },
+  peers: { type: 'string', default: PEERS.join('/') },
   'three-hosts': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
 });
 const [rounds, chosen] = [Number(values.rounds), values.loads.split(',')];
-if (!(rounds >= 1 && Number(values.scale) > 0) || chosen.some((load) => !(load in loads))) {
+const chosenPeers = values.peers.split('/');
+const areKnown =
+  chosen.every((load) => load in loads) && chosenPeers.every((peer) => PEERS.includes(peer));
+if (!(rounds >= 1 && Number(values.scale) > 0 && areKnown)) {
   console.error(
-    `usage: npm run bench -- python-pool [--rounds N] [--scale FACTOR] [--loads ${Object.keys(loads)}] [--three-hosts] [--json]`,
+    `usage: npm run bench -- python-pool [--rounds N] [--scale FACTOR] [--loads ${Object.keys(loads)}] [--peers '${PEERS.join('/')}'] [--three-hosts] [--json]`,
   );
   process.exit(2);
 }
@@ -78,7 +82,7 @@ async function measureOnThisHost(directory: string): Promise<void> {
   };
   try {
     for (let round = 0; round < rounds; round++)
-      for (const system of ['mesozoo', ...PEERS]) await measure(system, run);
+      for (const system of ['mesozoo', ...chosenPeers]) await measure(system, run);
   } finally {
     await stop();
   }
