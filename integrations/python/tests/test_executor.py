@@ -189,7 +189,7 @@ class ExecutorTest(CommonCases, unittest.TestCase):
         future = self.executor.submit(lambda data: data[::-1], data)
         self.assertEqual(hashlib.md5(future.result()[::-1]).digest(), hashlib.md5(data).digest())
         task = self.client.get(future.number)
-        self.assertLess(sum(file["bytes"] for file in task["payload"]["files"]), 30_000)
+        self.assertLess(sum(file["bytes"] for file in task["payload"]["files"]), 20_000)
         self.assertLess(len(task["attempt"]["report"]), 1000)
         self.executor.shutdown()
         self.assertEqual(os.listdir(), [])

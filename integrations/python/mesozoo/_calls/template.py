@@ -24,6 +24,8 @@ from .deadlocks import PARENT_LABEL, get_parent
 
 _MAIN = "from mesozoo_host.start import main\nraise SystemExit(main())\n"
 _WORKER_FILES = ("link.py", "runner.py", "supervisor.py")
+_SCRIPT_FILES = ("effects.py", "script.py")
+_COMMENT = re.compile(rb'^ *(#[^\n]*|""".*?""")$', re.M | re.S)
 # Another release of Python runs these, to say that it is the wrong one.
 _PORTABLE_FILES = ("__init__.py", "report.py", "start.py")
 # After the magic number: flags, and the time and size of a source that the archive does not have.
@@ -56,7 +58,9 @@ class Template:
         """Without this environment, a host's own Python is meant."""
         return self.here and "image" not in self.fields and self.python is None
 
-    def build_request(self, name: str, settings: Mapping[str, object]) -> dict[str, Any]:
+    def build_request(
+        self, name: str, settings: Mapping[str, object], may_import_script: bool = True
+    ) -> dict[str, Any]:
         """Returns the request of a task that runs ../_host/start.py with these settings."""
         has_own_python = self.has_own_python
         python = self.python or (sys.executable if has_own_python else "python3")
@@ -67,8 +71,9 @@ class Template:
             "showsOutput": self.shows_output,
             **settings,
         }
+        program = _zip_program(bool(settings["isWorker"]), may_import_script)
         files = [
-            {"path": "mesozoo_call.zip", "dataBase64": _zip_program(settings["isWorker"])},
+            {"path": "mesozoo_call.zip", "dataBase64": program},
             {"path": "call.json", "data": json.dumps(settings)},
         ]
         labels = {**self.fields.get("labels", {}), PARENT_LABEL: get_parent()}
@@ -94,21 +99,29 @@ class Template:
 
 
 @cache
-def _zip_program(is_worker: bool) -> str:
+def _zip_program(is_worker: bool, may_import_script: bool) -> str:
     import zipfile
 
+    omitted = (*(() if is_worker else _WORKER_FILES), *(() if may_import_script else _SCRIPT_FILES))
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
         archive.writestr("__main__.py", _MAIN)
         for path in sorted(Path(_host.__file__).parent.glob("*.py")):
+            if path.name in omitted:
+                continue
             # A worker starts sooner with bytecode. That is larger, and each call's task has a copy.
             if is_worker and path.name not in _PORTABLE_FILES:
                 code = SourceFileLoader(path.stem, str(path)).get_code(path.stem)
                 compiled = MAGIC_NUMBER + bytes(_PYC_HEADER_BYTES) + marshal.dumps(code)
                 archive.writestr(f"mesozoo_host/{path.name}c", compiled)
-            elif path.name not in _WORKER_FILES:
-                archive.writestr(f"mesozoo_host/{path.name}", path.read_bytes())
+            else:
+                archive.writestr(f"mesozoo_host/{path.name}", _remove_comments(path.read_bytes()))
     return base64.b64encode(buffer.getvalue()).decode()
+
+
+def _remove_comments(source: bytes) -> bytes:
+    """They are a quarter of what the quorum stores for a call. Each line keeps its number."""
+    return _COMMENT.sub(lambda found: b"\n" * found[0].count(b"\n"), source)
 
 
 def name_function(function: Callable[..., object]) -> str:

@@ -43,7 +43,7 @@ def build_request(
         "pack": pack.name,
         "directory": pack.directory,
     }
-    request = template.build_request(name_function(function), settings)
+    request = template.build_request(name_function(function), settings, bool(states.style.script))
     request["labels"] = {
         **request.get("labels", {}),
         VALUES_LABEL: str(count),
