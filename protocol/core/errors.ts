@@ -222,6 +222,11 @@ export const errorCatalogue = {
     meaning: 'the maximum number of schedules has been reached; remove one first',
   },
   DEPENDENCY_CYCLE: { definite: true, meaning: 'the task dependencies form a cycle' },
+  DEADLOCK: {
+    definite: true,
+    meaning:
+      'the awaited task needs resources that waiting tasks hold; raised by the Python module',
+  },
   IDEMPOTENCY_CONFLICT: {
     definite: true,
     meaning: 'the idempotency key was already used for a different request',

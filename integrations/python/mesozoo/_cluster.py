@@ -12,6 +12,7 @@ from contextlib import aclosing
 from pathlib import Path
 from typing import Any, Literal, Unpack, cast
 
+from ._calls.deadlocks import WaitGuard
 from ._calls.script import record_submission
 from ._connection.address import resolve_address
 from ._connection.connector import Connector
@@ -119,7 +120,8 @@ class Cluster(Requester):
     ) -> list[Result]:
         """Returns the results in argument order, and logs why a task does not start.
 
-        On TimeoutError, the tasks keep running.
+        On TimeoutError, the tasks keep running. So they do on DEADLOCK, which only a wait inside
+        a task raises.
         """
         if any(isinstance(task, list | tuple) for task in cast(Sequence[object], tasks)):
             raise refuse_argument("tasks", "write wait(*tasks)")
@@ -130,7 +132,8 @@ class Cluster(Requester):
         ended: dict[str, Result] = {}
         for start in range(0, len(names), TASKS_PER_WAIT):
             batch = names[start : start + TASKS_PER_WAIT]
-            results = await self._wait_for_batch(batch, until, reporter)
+            async with WaitGuard(self) as guard:
+                results = await self._wait_for_batch(batch, until, reporter, guard)
             if isinstance(results, str):
                 found = await explain_wait(self, results)
                 reason = f": {found[1]}" if found else ""
@@ -145,7 +148,7 @@ class Cluster(Requester):
         return [ended[str(task)] for task in tasks]
 
     async def _wait_for_batch(
-        self, names: Sequence[str], until: float, reporter: WaitReporter
+        self, names: Sequence[str], until: float, reporter: WaitReporter, guard: WaitGuard
     ) -> list[Result] | str:
         """Returns the results, or at the time `until` the name of a task that has not ended."""
         pending = names[0]
@@ -169,6 +172,9 @@ class Cluster(Requester):
             if time.monotonic() >= until:
                 return pending
             await reporter.check(pending)
+            # A wait with a timeout ends by itself, and then frees its task.
+            if until == math.inf:
+                await guard.require_progress(pending)
             await asyncio.sleep(min(_PAUSE_SECONDS, until - time.monotonic()))
 
     async def results(
@@ -307,6 +313,16 @@ class Cluster(Requester):
         It begins at the start of the present attempt, and yields a `NewAttempt` before each that
         follows. At the end it raises NO_OUTPUT if a part was gone.
         """
+        async with (
+            WaitGuard(self) as guard,
+            aclosing(self._follow(task_id, stream, guard)) as texts,
+        ):
+            async for text in texts:
+                yield text
+
+    async def _follow(
+        self, task_id: TaskReference, stream: Stream | None, guard: WaitGuard
+    ) -> AsyncGenerator[str]:
         reporter = WaitReporter(self)
         streams = [stream] if stream else ["stdout", "stderr"]
         decoders = [codecs.getincrementaldecoder("utf-8")("replace") for _ in streams]
@@ -347,6 +363,7 @@ class Cluster(Requester):
                 mark.number = attempt + 1
                 yield mark
             await reporter.check(task["taskId"])
+            await guard.require_progress(task["taskId"])
             await asyncio.sleep(_FOLLOW_PAUSE_SECONDS)
 
     async def read_file(self, task_id: TaskReference, path: Text) -> bytes:

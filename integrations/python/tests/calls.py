@@ -195,6 +195,25 @@ with mesozoo.{self.kind.__name__}(1, initializer=load, cpus=0.1) as executor:
         values = set(self.create(cpus=cpus).map(outer, "ab"))
         self.assertEqual(values - {1}, {("deadlock", True)})
 
+    def test_calls_that_wait_for_commands_of_their_own_end(self: Any) -> None:
+        cpus = round(self.executor._max_workers / 25, 1)
+
+        def outer(name: str) -> object:
+            Path(name).touch()
+            wait_until(lambda: Path("a").exists() and Path("b").exists())
+            with mesozoo.Client() as client:
+                task = first = client.submit(name=name, command="true", resources={"cpus": cpus})
+                if name == "b":
+                    task = client.submit(name="second", command="true", depends_on=[first])
+                try:
+                    return client.wait(task)[0]["state"]
+                except mesozoo.MesozooError as error:
+                    client.kill(first)
+                    return error.code
+
+        values = set(self.create(cpus=cpus).map(outer, "ab"))
+        self.assertEqual(values - {"TASK_FINISHED"}, {"DEADLOCK"})
+
     def test_dask_learns_how_many_calls_may_run(self: Any) -> None:
         total = self.client.request("cluster.overview", {})["resources"]["total"]["cpus"]
         self.assertEqual((self.create(6)._max_workers, self.executor._max_workers), (6, total * 10))

@@ -1,6 +1,7 @@
 """A pool and an executor with real workers, but without a cluster."""
 
 import contextlib
+import errno
 import os
 import subprocess
 import sys
@@ -14,7 +15,7 @@ from unittest import mock
 import cloudpickle
 
 import mesozoo
-from mesozoo._calls.deadlocks import DeadlockDetector, find_stuck, has_room
+from mesozoo._calls.deadlocks import DeadlockDetector, find_deadlocked, find_stuck, has_room
 
 from .no_cluster import LocalCluster, replace_cluster
 
@@ -65,6 +66,19 @@ class WorkerTest(unittest.TestCase):
             errors: list[Any] = [future.exception() for future in pool.map(abs, [1, 2]).futures]
         self.assertEqual([error.kind for error in errors], ["deadlock"] * 2)
 
+    def test_a_package_that_cannot_be_read_fails_each_submission(self) -> None:
+        Path("kit").mkdir()
+        Path("kit/__init__.py").touch()
+        self.enterContext(mock.patch.object(sys, "path", [os.getcwd(), *sys.path]))
+        __import__("kit")
+        self.addCleanup(sys.modules.pop, "kit")
+        error = OSError(errno.EIO, "Input/output error", "kit")
+        with mesozoo.Pool(1) as pool:
+            with mock.patch("os.scandir", side_effect=error):
+                for _ in range(2):
+                    self.assertRaisesRegex(OSError, "kit", lambda: pool.submit(int).result())
+            self.assertEqual(pool.submit(int).result(), 0)
+
     def test_large_results_pass_through_the_inbox_and_leave_it_empty(self) -> None:
         sizes = [10, 200_000, 5_000_001, 0, 40_000_000, 131_072]
         with mesozoo.Pool(1) as pool:
@@ -108,16 +122,25 @@ print(pickling.load(base64.b64decode(json.loads(input())["base64"]))[0].double()
         self.assertEqual(printed, b"4\n")
 
 
+def create_task(cpus: float, agent: str = "") -> Any:
+    return {"request": {"resources": {"cpus": cpus}}, "attempt": {"agentId": agent}}
+
+
 class DeadlockTest(unittest.TestCase):
     def test_a_task_is_stuck_unless_something_below_it_runs(self) -> None:
         children = {"waits": [], "above": ["waits"], "busy": ["works", "waits"], "top": ["busy"]}
         self.assertEqual(find_stuck(children), {"waits", "above"})
 
     def test_room_is_that_of_one_agent(self) -> None:
-        def create_task(cpus: float, agent: str = "") -> Any:
-            return {"request": {"resources": {"cpus": cpus}}, "attempt": {"agentId": agent}}
-
         agents = [{"agentId": name, "total": {"cpus": 2, "mem": 100}} for name in "ab"]
         stuck = [create_task(1.5, "a"), *[create_task(0.1, "b")] * 13]
         self.assertTrue(has_room(create_task(0.7), agents, stuck))
         self.assertFalse(has_room(create_task(1), agents, stuck))
+
+    def test_a_task_whose_call_will_find_room_frees_its_own(self) -> None:
+        agents = [{"agentId": "a", "total": {"cpus": 4}}]
+        running = {name: create_task(1, "a") for name in ("large", "other", "works")}
+        for cpus, expected in ((2, set()), (3, {"large", "other"})):
+            queued = {"large": [create_task(3)], "other": [create_task(cpus)]}
+            found = find_deadlocked({"large": [], "other": []}, queued, running, agents)
+            self.assertEqual(found, expected)

@@ -5,6 +5,7 @@ has those that are imported, the other modules of their packages, and those that
 pickled function would import later. ../_host/importer.py imports from it.
 """
 
+import errno
 import importlib.util
 import marshal
 import os
@@ -14,7 +15,7 @@ import threading
 import time
 import zlib
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import cache
 from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec
 from types import ModuleType
@@ -28,6 +29,9 @@ _INSTALLED = re.compile(rf"^{re.escape(os.path.dirname(os.__file__))}/|/(site|di
 _IMPORT = re.compile(
     rb"(?:^|[:;])[ \t]*(?:lazy[ \t]+)?(?:from[ \t]+(\w+)|import[ \t]+([\w., \t]+))", re.M
 )
+# This process could not import such a file either. Any other error, as from a failing mount, fails
+# the submission, because its calls would run other code.
+_NOT_IMPORTABLE = (errno.EACCES, errno.EISDIR, errno.ELOOP, errno.ENOENT, errno.ENOTDIR)
 _NEVER_SENT = ("__main__", "__mp_main__", "mesozoo", "cloudpickle")
 
 
@@ -73,6 +77,8 @@ class _Snapshots:
         return has_changed
 
     def _renew(self) -> None:
+        # After an error, the next submission must try again.
+        self._module_count = 0
         modules = dict(sys.modules)
         specs = {name: _get_spec(module) for name, module in modules.items()}
         imported = {name: spec for name, spec in specs.items() if spec and spec.name == name}
@@ -116,26 +122,23 @@ class _Snapshots:
         if directory in self._stamps:
             return
         self._stamps[directory] = _stamp(directory)
-        # Python can import from a directory only if it can list it, so this omits no module.
-        with suppress(OSError):
+        with _omit_if_not_importable():
             for entry in list(os.scandir(directory)):
                 name, suffix = os.path.splitext(entry.name)
                 if not name.isidentifier() or name == "__init__":
                     continue
                 if suffix == ".py":
                     yield f"{package}.{name}", entry.path
-                elif not suffix and os.path.isfile(path := f"{entry.path}/__init__.py"):
+                elif not suffix and _stamp(path := f"{entry.path}/__init__.py"):
                     yield f"{package}.{name}", path
                     yield from self._list_package(f"{package}.{name}", entry.path)
 
     def _read(self, name: str, path: str) -> bytes | None:
         self._stamps[path] = _stamp(path)
-        try:
-            with open(path, "rb") as file:
-                return file.read()
-        except OSError:
-            # The module still works here, although its file is gone.
-            return self._sources.get(name, (path, None))[1] if name in self._specs else None
+        with _omit_if_not_importable(), open(path, "rb") as file:
+            return file.read()
+        # The module still works here, although its file is gone.
+        return self._sources.get(name, (path, None))[1] if name in self._specs else None
 
 
 def _get_spec(module: object) -> ModuleSpec | None:
@@ -166,11 +169,19 @@ def list_imports(source: bytes) -> Iterator[str]:
 
 
 def _stamp(path: str) -> object:
-    try:
+    with _omit_if_not_importable():
         found = os.stat(path)
-    except OSError:
-        return None
-    return found.st_ino, found.st_size, found.st_mtime_ns, found.st_ctime_ns
+        return found.st_ino, found.st_size, found.st_mtime_ns, found.st_ctime_ns
+    return None
+
+
+@contextmanager
+def _omit_if_not_importable() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        if error.errno not in _NOT_IMPORTABLE:
+            raise
 
 
 _snapshots = _Snapshots()
