@@ -9,13 +9,18 @@ import linecache
 import sys
 import warnings
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
+from itertools import chain
+from types import ModuleType
 
 from .modules import list_sources
 from .pickling import is_scalar
 from .script import read_source
+
+# It needs cloudpickle.
+lazy from .._host.definitions import find_name, is_definition
 
 _MUTATORS = frozenset(
     "add append clear discard extend insert pop remove setdefault update __setitem__".split()
@@ -28,26 +33,37 @@ class Source:
     def __init__(self, text: str | bytes, is_script: bool) -> None:
         # By a variable's name: the functions that change it, with "" for the top level.
         self.changers: dict[str, set[str]] = {}
+        # Likewise: the functions with parameters that change it, or call one of its methods.
+        self.setters: dict[str, set[str]] = {}
+        # The functions that are called with arguments, and the paths that lead to them.
+        self.called: set[str] = set()
+        # The functions and classes that the top level defines without a decorator.
+        self.definitions: set[str] = set()
         # The variables that the top level binds only once, to a literal.
         self.literals: dict[str, object] = {}
         # The changed names that may be those of another module, and those that paths begin with.
         self.foreign: set[str] = set()
         self.roots: set[str] = set()
         self._is_script = is_script
+        self._with_parameters: set[str] = set()
         # By a name that an import binds: its name in its own module.
         self._imports: dict[str, str] = {}
         self._bindings = Counter[str]()
         with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):
             self._visit(tree := ast.parse(text), "")
             for statement in tree.body:
-                self._record_literal(statement)
+                self._record_binding(statement)
+        self.called.update(self._imports[name] for name in self.called & self._imports.keys())
         self.foreign.update(self._imports[name] for name in self.roots & self._imports.keys())
 
     def _visit(self, node: ast.AST, function: str) -> None:
         changed: list[str] = []
+        self._record_call(node, function)
         match node:
-            case ast.FunctionDef(name) | ast.AsyncFunctionDef(name):
+            case ast.FunctionDef(name, args) | ast.AsyncFunctionDef(name, args):
                 function = function or name
+                if {one.arg for one in ast.walk(args) if type(one) is ast.arg} - {"self", "cls"}:
+                    self._with_parameters.add(function)
             case ast.alias(name, alias):
                 self._imports[alias or name] = name.rpartition(".")[2]
             case ast.Name(name, ast.Store()) if not function:
@@ -56,7 +72,11 @@ class Source:
                 changed = names
             case ast.Attribute(ctx=ast.Store()) | ast.Subscript(ctx=ast.Store() | ast.Del()):
                 changed = self._record_path(node)
-            case ast.Call(ast.Name("setattr"), [owner, *_]):
+            case (
+                ast.Call(ast.Name("setattr"), [owner, *_])
+                | ast.Call(ast.Attribute(ast.Call(ast.Name("vars"), [owner]), "update"))
+                | ast.Call(ast.Attribute(ast.Attribute(owner, "__dict__"), "update"))
+            ):
                 changed = self._record_path(owner)
                 self.foreign.update(f"{self._imports.get(name, name)}.*" for name in changed)
             case ast.Call(ast.Attribute(owner, method)) if method in _MUTATORS:
@@ -65,28 +85,50 @@ class Source:
                 changed = self._record_path(owner)
         for name in changed:
             self.changers.setdefault(name, set()).add(function)
+        self._record_setter(changed, function)
         for child in ast.iter_child_nodes(node):
             self._visit(child, function)
 
+    def _record_call(self, node: ast.AST, function: str) -> None:
+        match node:
+            case ast.Call(called, args, keywords) if args or keywords:
+                self.called.update(*_split_path(called))
+            case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():
+                for decorator in node.decorator_list:
+                    self.called.update(*_split_path(decorator))
+            case ast.Expr(ast.Call(ast.Attribute(owner))):
+                self._record_setter(chain(*_split_path(owner)), function)
+
+    def _record_setter(self, names: Iterable[str], function: str) -> None:
+        if function in self._with_parameters:
+            for name in names:
+                self.setters.setdefault(name, set()).add(function)
+
     def _record_path(self, node: ast.expr) -> list[str]:
-        """Returns `a`, `b` and `c` for `a.b[0].c`, and nothing for an attribute of `self`."""
-        names: list[str] = []
-        while isinstance(node, ast.Attribute | ast.Subscript):
-            names += [node.attr] if isinstance(node, ast.Attribute) else []
-            node = node.value
-        roots = [node.id] if isinstance(node, ast.Name) else []
-        if roots == ["self"]:
-            return []
+        names, roots = _split_path(node)
         self.foreign.update(names)
         self.roots.update(roots)
         return names + roots
 
-    def _record_literal(self, statement: ast.stmt) -> None:
+    def _record_binding(self, statement: ast.stmt) -> None:
         match statement:
+            case ast.FunctionDef(name) | ast.ClassDef(name):
+                if not (statement.decorator_list or self._bindings[name] or name in self._imports):
+                    self.definitions.add(name)
             case ast.Assign([ast.Name(name)], value) | ast.AnnAssign(ast.Name(name), _, value):
                 if value and self._bindings[name] == 1:
                     with suppress(ValueError, TypeError):
                         self.literals[name] = ast.literal_eval(value)
+
+
+def _split_path(node: ast.expr) -> tuple[list[str], list[str]]:
+    """Returns `c` and `b`, and `a`, for `a.b[0].c`, and nothing for an attribute of `self`."""
+    names: list[str] = []
+    while isinstance(node, ast.Attribute | ast.Subscript):
+        names += [node.attr] if isinstance(node, ast.Attribute) else []
+        node = node.value
+    roots = [node.id] if isinstance(node, ast.Name) else []
+    return ([], []) if roots == ["self"] else (names, roots)
 
 
 @lru_cache(4096)
@@ -100,7 +142,7 @@ class Assignments:
     def __init__(self, reached: dict[str, set[str]]) -> None:
         self._reached = reached
         self._sources = list_sources()
-        self._by_script, roots = _list_changes(tuple(_list_script_texts()))
+        self._by_script, roots, self._called = _list_changes(tuple(_list_script_texts()))
         main = vars(sys.modules["__main__"])
         # The objects that the script changes under a name of its own.
         self._changed_ids = {id(main[name]) for name in roots if not is_scalar(main.get(name))}
@@ -123,7 +165,22 @@ class Assignments:
             return False
         if not owner and name in source.literals:
             return not _is_same(value, source.literals[name])
+        if not owner and name in source.definitions:
+            return find_name(value) != (module, name)
         return bool(changers - {""}) or any(one != module for one in self._find_changers(name))
+
+    def may_be_set(self, module: str, owner: str, name: str, value: object) -> bool:
+        """Whether the script may have passed a value to code that stores it in this variable."""
+        if isinstance(value, ModuleType) or (text := self._sources.texts.get(module)) is None:
+            return False
+        if name in self._called:
+            return not is_definition(value)
+        setters = _parse(text, False).setters.get(name, set())
+        reached = self._reached.get(module, set())
+        # A flag such as `is_connected` says what its own process has done.
+        if type(value) is bool and not owner and setters & reached:
+            return False
+        return bool(setters - reached or setters & self._called)
 
     def _find_changers(self, name: str) -> list[str]:
         if name not in (found := self._sources.changers):
@@ -134,10 +191,11 @@ class Assignments:
 
 
 @lru_cache(1)
-def _list_changes(texts: tuple[str, ...]) -> tuple[set[str], set[str]]:
+def _list_changes(texts: tuple[str, ...]) -> tuple[set[str], set[str], set[str]]:
     sources = [_parse(text, True) for text in texts]
     roots = {name for source in sources for name in source.roots}
-    return {name for source in sources for name in source.foreign}, roots
+    called = {name for source in sources for name in source.called}
+    return {name for source in sources for name in source.foreign}, roots, called
 
 
 def _list_script_texts() -> Iterator[str]:

@@ -50,7 +50,7 @@ class Script:
 
     @cached_property
     def blob(self) -> Blob:
-        body = [_make_skippable(statement) for statement in self._tree.body]
+        body = [_make_skippable(*item) for item in enumerate(self._tree.body)]
         tree = ast.fix_missing_locations(ast.Module(body, []))
         with warnings.catch_warnings(action="ignore"):
             code = compile(tree, self.code.co_filename, "exec", dont_inherit=True)
@@ -138,14 +138,14 @@ def _list_bound(nodes: Iterable[ast.AST], excluded: list[ast.stmt]) -> Iterator[
                 yield from _list_bound(ast.iter_child_nodes(node), excluded)
 
 
-def _make_skippable(statement: ast.stmt) -> ast.stmt:
+def _make_skippable(index: int, statement: ast.stmt) -> ast.stmt:
     """A docstring, a future statement and a lazy import must not be in a `try`."""
     match statement:
         case ast.Expr(ast.Constant()) | ast.ImportFrom("__future__"):
             return statement
     if any(getattr(node, "is_lazy", False) for node in ast.walk(statement)):
         return statement
-    skip = ast.Call(ast.Name(HANDLER_NAME), [ast.Constant(statement.lineno)])
+    skip = ast.Call(ast.Name(HANDLER_NAME), [ast.Constant(index)])
     handler = ast.ExceptHandler(body=[ast.Expr(skip)])
     return ast.copy_location(ast.Try([statement], [handler]), statement)
 

@@ -22,6 +22,7 @@ from types import (
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._environment import resolve_directory
+from .._host.namespaces import Checksum
 from .assignments import Assignments
 from .blobs import LARGE_BYTES, Blob, intern
 from .modules import is_own_module, name_module, take_snapshot
@@ -151,8 +152,13 @@ class StateSender:
                 else:
                     assignments = assignments or Assignments(search.functions)
                     is_sent = key in self._sent or assignments.is_set(*key, value)
+                    # An imported script makes its settings again.
+                    if not is_sent and not self.style.script:
+                        is_sent = assignments.may_be_set(*key, value) and _is_like_setting(value)
                 if not is_sent:
                     search.add(_list_parts(value))
+                    if key[0] == "__main__" and _is_local(value):
+                        variables[key] = ""
                     continue
                 if id(value) not in by_id:
                     by_id[id(value)] = self._try_dump(value)
@@ -347,6 +353,11 @@ def _group(pickles: dict[int, Pickled]) -> list[list[int]]:
             keys, ids = group[0] + keys, ids | group[1]
         groups.append((keys, ids))
     return [keys for keys, _ in groups]
+
+
+def _is_like_setting(value: object) -> bool:
+    """A value that is large, or cannot be pickled, is rather a cache or a connection."""
+    return not any(map(_is_local, _list_parts(value))) and Checksum(value, LARGE_BYTES).size >= 0
 
 
 def _is_local(value: Any) -> bool:

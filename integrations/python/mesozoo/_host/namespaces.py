@@ -39,6 +39,8 @@ _saved: dict[_Namespace, dict[str, Any]] = {}
 _class_attributes: list[tuple[type, str, object]] = []
 # Grows with each pickle that has changed variables.
 version = 0
+# By a variable of the imported script: why its statement was skipped (script.py).
+skipped: dict[str, str] = {}
 
 
 def get_namespace(module: str, attributes: dict[str, Any]) -> dict[str, Any]:

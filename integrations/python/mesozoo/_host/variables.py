@@ -9,7 +9,7 @@ import pickle
 import sys
 import warnings
 
-from .namespaces import Checksum, warn_of_own_value
+from .namespaces import Checksum, skipped, warn_of_own_value
 from .rebuilding import find_definition, import_module
 
 TYPE_CHECKING = False
@@ -39,7 +39,7 @@ class Variables:
         self._unsent: dict[Key, str] = {}
 
     def update(self, variables: dict[Key, Sent]) -> None:
-        self._unsent = {key: one for key, one in variables.items() if one and isinstance(one, str)}
+        self._unsent = {key: one for key, one in variables.items() if isinstance(one, str)}
         # By their pickle: the variables to set, and whether each has the value of the import.
         groups: dict[Wire, dict[Key, tuple[int, bool]]] = {}
         for key, sent in variables.items():
@@ -73,9 +73,14 @@ class Variables:
 
     def require_complete(self) -> None:
         for key, kind in self._unsent.items():
-            if (value := _get(key)) is self._known[key][1] and type(value).__name__ != kind:
+            value = _get(key)
+            if value is _MISSING and key[:2] == ("__main__", "") and key[2] in skipped:
+                problem = f"the variable {key[2]} cannot be sent, and {skipped[key[2]]}"
+            elif kind and value is self._known[key][1] and type(value).__name__ != kind:
                 problem = f"{_name(key)} is a {kind}, which cannot be sent"
-                raise TypeError(f"{problem}: assign it in the call, or in an initializer")
+            else:
+                continue
+            raise TypeError(f"{problem}: assign it in the call, or in an initializer")
         self._unsent = {}
 
     def _assign(self, wire: Wire, group: dict[Key, tuple[int, bool]]) -> None:
@@ -83,7 +88,10 @@ class Variables:
             values = self._loader.load(wire)
         except Exception as error:
             names = ", ".join(map(_name, group))
-            if any(_get(key) is _MISSING for key in group) or isinstance(error, OSError):
+            # The values of the import are a process pool's only if the script is imported too.
+            is_imported = sys.modules["__main__"].__name__ != "__main__"
+            is_missing = any(_get(key) is _MISSING for key in group)
+            if not is_imported or is_missing or isinstance(error, OSError):
                 error.add_note(f"This is the variable {names}: create it in the call instead.")
                 raise
             problem = f"the calls use {names} as it is after an import: unpickling has raised"

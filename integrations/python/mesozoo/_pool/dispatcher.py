@@ -337,9 +337,10 @@ def _create_broken_error(pickled: bytes, task_id: str) -> BaseException:
 
     cause: BaseException | None = None
     try:
-        load_outcome(True, pickled, task_id, "the initializer")
+        load_outcome(True, pickled, task_id, "the start of a worker")
     except BaseException as raised:
         cause = raised.with_traceback(None)
-    error = BrokenProcessPool(f"the initializer has raised {cause!r}: create another pool")
+    problem = f"a worker's import or initializer has raised {type(cause).__name__}: {cause}"
+    error = BrokenProcessPool(problem)
     error.__cause__ = cause
     return error
