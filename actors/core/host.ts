@@ -270,6 +270,8 @@ export class Host<P extends HostedPorts> {
     return {
       summary: () => history.summary(),
       get: (id) => history.get(id),
+      getBlock: (id) => history.getBlock(id),
+      listBlocks: (afterSlot, limit) => history.listBlocks(afterSlot, limit),
       list: (query) => history.list(query),
       listDamaged: () => history.listDamaged(),
       seek: (query, count) => history.seek(query, count),

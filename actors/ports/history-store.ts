@@ -2,6 +2,7 @@
  * The port to one master's replica of the task history: completed tasks that were removed from the
  * znode tree (docs/design/tasks.md#the-history and docs/design/tasks.md#compaction). A record is
  * *full* at first. Later it is *compacted*: it loses the script, the environment and the files.
+ * Calls have no record each, but are in *blocks*, whose content a store does not know.
  */
 import type { NumberRanges } from '#protocol/tasks/in-use.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
@@ -52,6 +53,24 @@ export type Columns = Omit<
 >;
 
 export type HistoryRecord = KeyRecord | TaskRecord;
+
+/** Many ended calls (tasks/blocks/block-codec.ts). It has a serial as any other record. */
+export interface BlockRecord extends Pick<KeyRecord, 'epoch' | 'serial'> {
+  readonly header: string;
+  /** The fingerprints of the calls' idempotency keys. */
+  readonly keys: Uint8Array;
+  readonly data: Uint8Array;
+}
+
+export type BlockSummary = Omit<BlockRecord, 'data'> & { readonly dataBytes: number };
+
+export interface ListedBlock {
+  /** The store's cursor, from 1. */
+  readonly slot: number;
+  readonly id: string;
+  /** Omitted if it is damaged. */
+  readonly block?: BlockSummary;
+}
 
 /**
  * States that a replica has all records of `epoch` up to serial `upTo`. Their keys have all
@@ -115,6 +134,10 @@ export interface SearchPage {
  */
 export interface HistoryChange {
   readonly records: readonly HistoryRecord[];
+  /** They do not count toward `bytesMax`. Once there was one, release 1.5 cannot read the store. */
+  readonly blocks?: readonly BlockRecord[] | undefined;
+  /** The ids of blocks to delete. A store deletes none by itself. */
+  readonly deletedBlocks?: readonly string[] | undefined;
   readonly watermark?: Watermark | undefined;
   readonly nowMs: number;
   readonly oldestMs: number;
@@ -146,7 +169,11 @@ export interface HistoryStore {
    * `after` may return those. Also throws NO_HISTORY if the record is damaged.
    */
   get(id: string): HistoryRecord | undefined;
-  /** Returns the ids of records that are known to be damaged. Writing a record repairs it. */
+  /** Also throws NO_HISTORY if the block is damaged. */
+  getBlock(id: string): BlockRecord | undefined;
+  /** Pages through the blocks, in the order in which they were written. */
+  listBlocks(afterSlot: number, limit: number): readonly ListedBlock[];
+  /** Returns the ids of records and blocks that are known to be damaged. Writing a record repairs it. */
   listDamaged(): readonly string[];
   list(query: HistoryQuery): readonly ListPosition[];
   /**
@@ -161,7 +188,7 @@ export interface HistoryStore {
   columns(after: Columns | undefined, limit: number): readonly Columns[];
   /** Examines the next `count` compacted records, the latest ends first, and returns those that may match. */
   searchCompacted(hints: SearchHints, after: SearchPage['next'], count: number): SearchPage;
-  /** Returns the ids of the first `limit` records of the epoch after `serial`, in order. */
+  /** Returns the ids of the first `limit` records and blocks of the epoch after `serial`, in order. */
   after(epoch: number, serial: number, limit: number): readonly string[];
   /** Returns the ends whose numbers are above `after` and at most `upTo`, in any order. */
   listEnds(after: number, upTo: number): readonly ArchivedEnd[];
@@ -179,6 +206,21 @@ export const RECORD_OVERHEAD_BYTES = 1024;
 
 export function estimateRecordBytes(record: HistoryRecord): number {
   return RECORD_OVERHEAD_BYTES + ('body' in record ? Buffer.byteLength(record.body) : 0);
+}
+
+/** No task has such an id. */
+const BLOCK_ID_PREFIX = 'block:';
+
+export function getBlockId({ epoch, serial }: Pick<BlockRecord, 'epoch' | 'serial'>): string {
+  return `${BLOCK_ID_PREFIX}${epoch}.${serial}`;
+}
+
+export function isBlockId(id: string): boolean {
+  return String(id).startsWith(BLOCK_ID_PREFIX);
+}
+
+export function summarizeBlock({ data, ...block }: BlockRecord): BlockSummary {
+  return { ...block, dataBytes: data.length };
 }
 
 export function isCompacted(record: HistoryRecord): record is TaskRecord & { isCompacted: true } {

@@ -18,7 +18,7 @@ export const formatVersions = {
   /** The masters' records under `/mesozoo`. That znode's data is the cluster version. */
   systemZnodes: 3,
   /** The SQLite schema of the task history. */
-  history: 2,
+  history: 3,
   /** An agent's identity file, which also stands for its checkpoint and its wrappers' records. */
   agentFiles: 2,
   backup: 1,
@@ -36,7 +36,7 @@ export const formatVersions = {
 export type FormatName = keyof typeof formatVersions;
 
 /** The formats that the previous release writes with a lower number. It may run beside this one. */
-const previousFormatVersions: Partial<Record<FormatName, number>> = {};
+const previousFormatVersions: Partial<Record<FormatName, number>> = { history: 2 };
 
 /**
  * The stored formats that release 1.0 wrote with a lower number. Stored data opens in every later

@@ -40,6 +40,7 @@ import { createTaskHandlers } from './api/handlers.ts';
 import { createInstanceTasks } from './api/instance-tasks.ts';
 import { acceptOwnJobRequests } from './api/own-job.ts';
 import { acceptTaskNumbers, resolveTaskId } from './api/task-numbers.ts';
+import { ArchivedCalls } from './blocks/archived-calls.ts';
 import { CallDispatcher } from './calls/dispatcher.ts';
 import { explainCall } from './calls/explain.ts';
 import { NotificationController } from './completion/notifications.ts';
@@ -144,11 +145,24 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.historyMs = replica.historyLimits.fullMs;
     this.deps = deps;
     taskStore.archived = new ArchivedTasks(replica.store, deps.cipher, (id) => taskStore.get(id));
+    taskStore.archivedCalls = new ArchivedCalls(replica.blocks, replica.store, deps.seal);
     const getByNumber = (number: number) => taskStore.getByNumber(number);
     this.segments = new SegmentLog({ seal: deps.seal, random, getByNumber });
     this.uses = new UseTracker(deps, taskStore, this.historyMs);
-    const reportUse = () => this.uses.report(this.historyMs);
-    const archiverDeps = { bundled: deps, reportUse, taskStore, replica, retention, metrics };
+    const reportUse = () => {
+      const live = this.uses.listLive();
+      return { ...this.uses.report(this.historyMs, live), live };
+    };
+    const { segments } = this;
+    const archiverDeps = {
+      bundled: deps,
+      reportUse,
+      taskStore,
+      replica,
+      retention,
+      metrics,
+      segments,
+    };
     this.archiver = new Archiver(archiverDeps);
     this.health = new HistoryHealth(archiverDeps, this.archiver);
     taskStore.requireCompleteHistory = () => this.health.requireComplete();
@@ -396,6 +410,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.archiver.tick();
     this.health.tick();
     this.taskStore.archived?.tick();
+    this.taskStore.archivedCalls?.tick();
   }
 
   onTaskLaunched(task: Task): void {

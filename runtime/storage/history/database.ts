@@ -8,19 +8,21 @@ import {
 } from '#actors/framework/tasks/history/record-rules.ts';
 import {
   type ArchivedEnd,
+  type BlockRecord,
   type Columns,
   enablesCompaction,
   type HistoryChange,
   type HistoryQuery,
   type HistoryRecord,
   type HistorySummary,
+  type ListedBlock,
   type ListPosition,
   qualifyId,
   type SearchHints,
   type SearchPage,
   type Watermark,
 } from '#actors/ports/history-store.ts';
-import { assertFormat, formatVersions } from '#protocol/core/formats.ts';
+import { assertFormat } from '#protocol/core/formats.ts';
 import { includesNumber } from '#protocol/tasks/in-use.ts';
 import { CHECKSUM_SCHEMA, DamagedRecordError } from './checksums.ts';
 import { Connection } from './connection.ts';
@@ -29,15 +31,11 @@ import { listMatches, seek } from './lists.ts';
 import { COMPACTED_SCHEMA, SCHEMA } from './schema.ts';
 import { searchCompacted } from './search.ts';
 import { buildSpans, hasSpans } from './spans.ts';
-import { type ScrubStep, SqliteTables } from './tables.ts';
+import { COMPACTED_FORMAT, type ScrubStep, SqliteTables } from './tables.ts';
 
 export const HISTORY_FILE = 'history.sqlite';
 
 const TASK_TABLES = ['tasks', 'compacted'] as const;
-/** A new master can fetch a record only while its epoch has a watermark. */
-const UNUSED_MARKS = `marks WHERE untilMs < ? AND ${TASK_TABLES.map(
-  (table) => `NOT EXISTS (SELECT 1 FROM ${table} WHERE epoch = marks.epoch)`,
-).join(' AND ')}`;
 
 /** All methods throw the errors of `node:sqlite`. */
 export class HistoryDatabase {
@@ -85,6 +83,15 @@ export class HistoryDatabase {
     const stored = this.connection.transact(() => this.tables.read(id));
     if (stored?.isDamaged) throw new DamagedRecordError(stored.id);
     return stored?.record;
+  }
+
+  /** Throws DamagedRecordError. */
+  getBlock(id: string): BlockRecord | undefined {
+    return this.tables.calls.get(id);
+  }
+
+  listBlocks(afterSlot: number, limit: number): readonly ListedBlock[] {
+    return this.tables.calls.list(afterSlot, limit);
   }
 
   /** Verifies the next records after a cursor, which is empty at first. */
@@ -138,6 +145,7 @@ export class HistoryDatabase {
     const selectFrom = (table: string, number = 'NULL') =>
       `SELECT id, serial, ${number} AS number FROM ${table} WHERE epoch = ?1 AND serial > ?2`;
     const all = [selectFrom('tasks'), selectFrom('keys'), selectFrom('compacted', 'number')];
+    if (this.tables.calls.exist) all.push(selectFrom('call_headers'));
     return this.connection
       .rows<ListPosition>(
         `${all.join(' UNION ALL ')} ORDER BY serial LIMIT ?3`,
@@ -163,7 +171,8 @@ export class HistoryDatabase {
     } finally {
       this.tables.blocks.reset();
     }
-    if (change.records.length === 0 && !this.hasBacklog) this.shrink();
+    const added = change.records.length + (change.blocks?.length ?? 0);
+    if (added === 0 && !this.hasBacklog) this.shrink();
   }
 
   /** Returns false if a write without records would certainly change nothing. */
@@ -183,12 +192,20 @@ export class HistoryDatabase {
       hasOld('tasks', Math.max(oldestMs, compactBeforeMs)) ||
       hasOld('compacted', oldestMs) ||
       connection.readNumber('SELECT 1 FROM keys WHERE keyUntilMs < ?', nowMs) === 1 ||
-      connection.readNumber(`SELECT 1 FROM ${UNUSED_MARKS}`, nowMs) === 1
+      connection.readNumber(`SELECT 1 FROM ${this.unusedMarksSql}`, nowMs) === 1
     );
   }
 
   close(): void {
     this.connection.close();
+  }
+
+  /** A new master can fetch a record only while its epoch has a watermark. */
+  private get unusedMarksSql(): string {
+    const tables = [...TASK_TABLES, ...(this.tables.calls.exist ? ['call_headers'] : [])];
+    const isUnused = (table: string) =>
+      `NOT EXISTS (SELECT 1 FROM ${table} WHERE epoch = marks.epoch)`;
+    return `marks WHERE untilMs < ? AND ${tables.map(isUnused).join(' AND ')}`;
   }
 
   private apply(change: HistoryChange, rebuildsIndexes: boolean): void {
@@ -199,7 +216,8 @@ export class HistoryDatabase {
       for (const table of TASK_TABLES) buildSpans(connection, table);
     // From this commit on, release 1.3 refuses the file. It would not see the compacted records.
     if (!tables.compacts && enablesCompaction(change))
-      connection.exec(`PRAGMA user_version = ${formatVersions.history}`);
+      connection.exec(`PRAGMA user_version = ${COMPACTED_FORMAT}`);
+    tables.calls.apply(change);
     this.hasBacklog = applyChange(tables, change);
     tables.blocks.flush();
     if (watermark !== undefined)
@@ -210,7 +228,7 @@ export class HistoryDatabase {
         )
         .run(watermark.epoch, watermark.upTo, watermark.untilMs);
     connection.sql('DELETE FROM keys WHERE keyUntilMs < ?').run(nowMs);
-    connection.sql(`DELETE FROM ${UNUSED_MARKS}`).run(nowMs);
+    connection.sql(`DELETE FROM ${this.unusedMarksSql}`).run(nowMs);
   }
 
   /**
@@ -236,7 +254,7 @@ export class HistoryDatabase {
     if (!this.tables.compacts || read('freelist_count') < read('page_count') / 4) return false;
     // VACUUM makes two copies, which must not fill a disk that a coord may share.
     const { bavail, bsize } = statfsSync(this.connection.location()!);
-    return bavail * bsize > 4 * this.tables.measure().bytes;
+    return bavail * bsize > 4 * (read('page_count') - read('freelist_count')) * read('page_size');
   }
 }
 

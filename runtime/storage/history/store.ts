@@ -8,16 +8,19 @@ import { Worker } from 'node:worker_threads';
 import type { Logger, SaveCallback } from '#actors/ports/actor.ts';
 import type {
   ArchivedEnd,
+  BlockRecord,
   Columns,
   HistoryChange,
   HistoryQuery,
   HistoryRecord,
   HistoryStore,
   HistorySummary,
+  ListedBlock,
   ListPosition,
   SearchHints,
   SearchPage,
 } from '#actors/ports/history-store.ts';
+import { isBlockId } from '#actors/ports/history-store.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { getProgramArgs } from '../../process/programs.ts';
 import { DamagedRecordError } from './checksums.ts';
@@ -84,6 +87,16 @@ export class SqliteHistory implements HistoryStore {
     return this.read((database) => database.get(id));
   }
 
+  getBlock(id: string): BlockRecord | undefined {
+    return this.read((database) => database.getBlock(id));
+  }
+
+  listBlocks(afterSlot: number, limit: number): readonly ListedBlock[] {
+    const page = this.read((database) => database.listBlocks(afterSlot, limit)) ?? [];
+    for (const { id, block } of page) if (block === undefined) this.onDamaged(id);
+    return page;
+  }
+
   /**
    * Reads each listed record again, because a write may have replaced it. One that is still damaged
    * throws, and stays listed.
@@ -91,7 +104,8 @@ export class SqliteHistory implements HistoryStore {
   listDamaged(): readonly string[] {
     for (const id of [...this.damaged])
       try {
-        this.get(id);
+        if (isBlockId(id)) this.getBlock(id);
+        else this.get(id);
         this.damaged.delete(id);
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
@@ -167,7 +181,7 @@ export class SqliteHistory implements HistoryStore {
    */
   private isNoop(change: HistoryChange): boolean {
     if (change.records.length > 0 || change.watermark || change.discarded) return false;
-    if (this.summary().hasBacklog) return false;
+    if (change.blocks?.length || change.deletedBlocks || this.summary().hasBacklog) return false;
     if (this.writer !== undefined || this.hasFailed || this.hasDamagedIndex) return false;
     try {
       return this.read((database) => database.hasExpired(change)) === false;
@@ -203,7 +217,8 @@ export class SqliteHistory implements HistoryStore {
     } catch (cause) {
       if (cause instanceof DamagedRecordError) {
         this.onDamaged(cause.id);
-        const message = `the history's record of task ${cause.id} is damaged: try again shortly, since it is fetched from another master that has it, and check the leading master's disk`;
+        const record = isBlockId(cause.id) ? `${cause.id} of calls` : `of task ${cause.id}`;
+        const message = `the history's record ${record} is damaged: try again shortly, since it is fetched from another master that has it, and check the leading master's disk`;
         throw new MesozooError('NO_HISTORY', message, { cause });
       }
       const failure = toDatabaseFailure(cause);

@@ -14,8 +14,8 @@ import {
   qualifyId,
   type TaskRecord,
 } from '#actors/ports/history-store.ts';
-import { formatVersions } from '#protocol/core/formats.ts';
 import { Blocks } from './blocks.ts';
+import { CallBlocks } from './call-blocks.ts';
 import { computeChecksum, INVALID_CHECKSUM } from './checksums.ts';
 import type { Connection } from './connection.ts';
 import { isIndexedSql, KEY, TASK } from './schema.ts';
@@ -28,9 +28,12 @@ const ADD_COMPACTED = `INSERT INTO compacted VALUES (?, ${TASK.map(() => '?')}, 
 const READ_COMPACTED = `SELECT ${TASK.filter((name) => name !== 'body' && name !== 'epoch')},
   CAST(epoch AS REAL) AS epoch, submittedAtMs, crc FROM compacted WHERE slot = ?`;
 const READ_SUBMITTED = `SELECT ${submittedSql('tasks', 'row')} FROM (SELECT ? AS body) row`;
+/** The first format with compacted records. */
+export const COMPACTED_FORMAT = 2;
 const ROWS_PER_STEP = 100;
-/** A scrubber's cursor is an id, or this prefix and a slot. */
+/** A scrubber's cursor is an id, or one of these prefixes and a slot. */
 const SLOT_CURSOR = '#';
+const CALLS_CURSOR = '@';
 
 interface Row extends Candidate, Pick<TaskRecord, 'id' | 'endedAtMs'> {
   readonly rowid: number;
@@ -54,23 +57,25 @@ type Entry = Pick<Row, 'id' | 'number' | 'rowid'>;
 
 export class SqliteTables implements Tables<Row> {
   readonly blocks: Blocks;
+  readonly calls: CallBlocks;
   private readonly connection: Connection;
 
   constructor(connection: Connection) {
     this.connection = connection;
     this.blocks = new Blocks(connection);
+    this.calls = new CallBlocks(connection);
   }
 
   get compacts(): boolean {
-    return this.connection.readNumber('PRAGMA user_version') === formatVersions.history;
+    return this.connection.readNumber('PRAGMA user_version') >= COMPACTED_FORMAT;
   }
 
-  /** With compaction, `bytes` is the used part of the file. Before, it is release 1.3's estimate. */
+  /** With compaction, `bytes` is the used part of the file without calls. Before, it is release 1.3's estimate. */
   measure(): { bytes: number; fullBytes: number } {
-    const read = (name: string) => this.connection.readNumber(`PRAGMA ${name}`);
     const fullBytes = this.connection.readNumber('SELECT bytes FROM totals');
     if (!this.compacts) return { bytes: fullBytes, fullBytes };
-    return { bytes: (read('page_count') - read('freelist_count')) * read('page_size'), fullBytes };
+    const pageBytes = this.connection.readNumber('PRAGMA page_size');
+    return { bytes: this.calls.countOtherPages() * pageBytes, fullBytes };
   }
 
   read(id: string): StoredRow | undefined {
@@ -125,8 +130,9 @@ export class SqliteTables implements Tables<Row> {
     return stored;
   }
 
-  /** Verifies the next records after a cursor: first the full ones and the keys, then the compacted. */
+  /** Verifies the next records after a cursor: the full ones and keys, the compacted, then the calls. */
   scrub(after: string): ScrubStep {
+    if (after.startsWith(CALLS_CURSOR)) return this.scrubCalls(Number(after.slice(1)));
     if (after.startsWith(SLOT_CURSOR)) return this.scrubCompacted(Number(after.slice(1)));
     const page = 'SELECT id FROM checksums WHERE id > ? ORDER BY id LIMIT ?';
     const ids = this.connection.rows<KeyRecord>(page, after, ROWS_PER_STEP).map(({ id }) => id);
@@ -147,7 +153,8 @@ export class SqliteTables implements Tables<Row> {
     const page = `${select} WHERE slot > ? ORDER BY slot LIMIT ?`;
     const rows = connection.rows<Entry>(page, after, ROWS_PER_STEP);
     const last = rows.at(-1)?.rowid;
-    const unindexed = this.listUnindexed('compacted', 'slot > ? AND slot <= ?', after, last ?? 0);
+    if (last === undefined) return this.scrubCalls(0);
+    const unindexed = this.listUnindexed('compacted', 'slot > ? AND slot <= ?', after, last);
     const damaged = rows.filter((row) => this.readSlot(row)?.isDamaged);
     // The damage may be in the row's id or number, and then no peer would know the task. The index
     // still has both, so we search it, and do not have it rebuilt from a damaged row.
@@ -155,10 +162,16 @@ export class SqliteTables implements Tables<Row> {
     const identify = (row: Entry) =>
       (unindexed.includes(row.rowid) && connection.rows<Entry>(search, row.rowid)[0]) || row;
     return {
-      last: last === undefined ? undefined : SLOT_CURSOR + last,
+      last: SLOT_CURSOR + last,
       damaged: damaged.map((row) => qualifyId(identify(row))),
       hasDamagedIndex: damaged.length === 0 && unindexed.length > 0,
     };
+  }
+
+  private scrubCalls(after: number): ScrubStep {
+    const { last, damaged } = this.calls.scrub(after);
+    const cursor = last === undefined ? undefined : CALLS_CURSOR + last;
+    return { last: cursor, damaged, hasDamagedIndex: false };
   }
 
   /** Returns the rowids of the selected tasks that an index does not have as they are. */

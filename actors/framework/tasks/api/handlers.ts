@@ -217,7 +217,8 @@ export function createTaskHandlers(
         framework.searches.answer(request, caller, sendReply, refuse);
       },
     },
-    'task.usage': (submission) => archiver.accounting.usage(taskStore.ended(), submission),
+    'task.usage': (filter) =>
+      archiver.accounting.usage([...taskStore.ended(), ...taskStore.endedCalls], filter),
     'task.history': ({ acceptLoss }) => {
       if (acceptLoss) archiver.acceptLoss();
       return health.getView();

@@ -12,6 +12,7 @@ import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { EndsReply, TaskEnd } from '#protocol/tasks/task-ends.ts';
+import type { ArchivedCalls, CallEnd } from '../blocks/archived-calls.ts';
 import type { HistoryHealth } from '../history/health.ts';
 import { buildEndEvent } from '../lifecycle/events.ts';
 import type { StoredEnd, Task } from '../model/task.ts';
@@ -35,8 +36,12 @@ export interface EndReaderDeps {
   readonly clock: Clock;
   readonly sequence: EndSequence;
   readonly archived: ArchivedTasks;
+  readonly calls: ArchivedCalls;
   readonly health: HistoryHealth;
 }
+
+/** Where an end is: with a task in the tree, in a record, or in a block. */
+type Place = Pick<ArchivedEnd, 'id' | 'owner'> | CallEnd;
 
 export class EndReader {
   private readonly deps: EndReaderDeps;
@@ -61,7 +66,7 @@ export class EndReader {
       const number = done + 1;
       const entry = locate(number);
       if (entry !== undefined && owner !== undefined && entry.owner !== owner) continue;
-      const found = entry && this.read(number, entry.id);
+      const found = entry && this.read(number, entry);
       // The end is missing: retention has removed it, or the leader lacks that part of the history.
       // We first return the ends before it, and the next page handles the gap.
       if (found === undefined) {
@@ -115,8 +120,8 @@ export class EndReader {
 
   /** Returns a function that finds the task of a number in this range, during the current turn. */
   private createLocator(after: number, upTo: number) {
-    let archived: Map<number, ArchivedEnd> | undefined;
-    return (number: number): Pick<ArchivedEnd, 'id' | 'owner'> | undefined => {
+    let archived: Map<number, Place> | undefined;
+    return (number: number): Place | undefined => {
       const task = this.deps.sequence.tasks.get(number);
       if (task !== undefined) return task;
       archived ??= new Map(this.listArchived(after, upTo).map((end) => [end.number, end]));
@@ -129,16 +134,19 @@ export class EndReader {
    * numbers are used again. Each end has the term in which it was numbered, and we keep only those
    * whose term is the one that the tree records for their number.
    */
-  private listArchived(after: number, upTo: number): ArchivedEnd[] {
-    const { archived, sequence } = this.deps;
-    return archived.history
-      .listEnds(after, upTo)
-      .filter(({ number, term }) => term === sequence.positions.findTerm(number));
+  private listArchived(after: number, upTo: number): (ArchivedEnd | CallEnd)[] {
+    const { archived, calls, sequence } = this.deps;
+    return [...archived.history.listEnds(after, upTo), ...calls.listEnds(after, upTo)].filter(
+      ({ number, term }) => term === sequence.positions.findTerm(number),
+    );
   }
 
-  private read(number: number, id: string): { task: Task; end: StoredEnd } | undefined {
-    const { sequence, archived } = this.deps;
-    const task = sequence.tasks.get(number) ?? archived.get(id as TaskId);
+  private read(number: number, place: Place): { task: Task; end: StoredEnd } | undefined {
+    const { sequence, archived, calls } = this.deps;
+    const task =
+      'block' in place
+        ? calls.getByEnd(place)
+        : (sequence.tasks.get(number) ?? archived.get(place.id as TaskId));
     const end = task?.ends?.find((one) => one.number === number);
     return task && end && { task, end };
   }
@@ -158,11 +166,12 @@ export class EndReader {
 
   /** Returns the owner's first retained end after this number. */
   private findNext(after: number, owner: string): StoredEnd | undefined {
-    const { sequence, archived } = this.deps;
+    const { sequence, archived, calls } = this.deps;
     let next = archived.history.findNextEnd(owner, after) ?? sequence.getLast(owner);
+    next = Math.min(next, calls.findNextEnd(owner, after));
     for (const [number, task] of sequence.tasks)
       if (number > after && number < next && task.owner === owner) next = number;
     const entry = this.createLocator(next - 1, next)(next);
-    return entry?.owner === owner ? this.read(next, entry.id)?.end : undefined;
+    return entry?.owner === owner ? this.read(next, entry)?.end : undefined;
   }
 }

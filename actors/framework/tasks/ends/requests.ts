@@ -54,7 +54,8 @@ export class EndRequests {
     const { deps, taskStore, ends: sequence, health } = components;
     const { clock } = deps.ports;
     this.components = components;
-    this.reader = new EndReader({ clock, sequence, health, archived: taskStore.archived! });
+    const [archived, calls] = [taskStore.archived!, taskStore.archivedCalls!];
+    this.reader = new EndReader({ clock, sequence, health, archived, calls });
   }
 
   /**

@@ -1,23 +1,30 @@
 /**
  * Moves ended tasks from the tree into the history, in batches. The leader writes a batch to its
  * own disk, waits for the other masters to replicate it, and only then deletes it from the tree. A
- * new leader repeats an incomplete batch.
+ * new leader repeats an incomplete batch. A batch has a record for each command, and blocks of calls.
  */
 
 import type { BundledDeps, WriteGroup } from '#actors/client/system/bundled-framework.ts';
 import { TreeReader } from '#actors/client/tree-reader.ts';
 import { getTrustedClock } from '#actors/core/retention-clock.ts';
+import { TimeSlicer } from '#actors/core/time-slicer.ts';
+import type { SaveCallback } from '#actors/ports/actor.ts';
 import type { TaskRecord } from '#actors/ports/history-store.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { UseReport } from '#protocol/tasks/in-use.ts';
+import { limits } from '#protocol/core/limits.ts';
+import type { NumberRanges, UseReport } from '#protocol/tasks/in-use.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
+import { type EncodedBlock, getRetentionMs } from '../blocks/block-codec.ts';
 import type { MetricsCollector } from '../lifecycle/metrics.ts';
+import { type Call, isCall } from '../model/calls.ts';
 import { isUserKey } from '../model/identity.ts';
 import type { SealedPayload } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
 import { buildDeleteWrites, decodeTaskNode } from '../model/task-codec.ts';
+import type { SegmentLog } from '../store/segment-log.ts';
 import type { TaskStore } from '../store/task-store.ts';
 import { Accounting, type RequiredWatermark } from './accounting.ts';
+import { CallSelector, encodeBlocks } from './call-batch.ts';
 import { encryptHistory } from './history-encryption.ts';
 import type { Retention } from './options.ts';
 import { toHistoryRecord } from './records.ts';
@@ -29,6 +36,7 @@ const BATCH_INTERVAL_MS = 1_000;
 const CONFIRM_INTERVAL_MS = 3_000;
 /** A replica that takes longer than this is not awaited again until it has caught up. */
 const REPLICATION_TIMEOUT_MS = 10_000;
+const CALL_RETENTION_MS = 1000 * limits.callRetentionSeconds;
 
 export interface ArchiverDeps {
   readonly bundled: BundledDeps;
@@ -36,13 +44,19 @@ export interface ArchiverDeps {
   readonly replica: HistoryReplica;
   readonly retention: Retention;
   readonly metrics: MetricsCollector;
-  readonly reportUse: () => UseReport;
+  readonly segments: SegmentLog;
+  readonly reportUse: () => UseReport & { readonly live: NumberRanges };
 }
 
 interface Batch {
-  tasks: readonly Task[];
+  /** Without calls. */
+  readonly tasks: readonly Task[];
+  /** Empty until they are encoded. */
+  blocks: readonly EncodedBlock[];
+  /** The tasks that have run again since the batch began. */
+  readonly excluded: Set<Task>;
   /** Whether more tasks are due. */
-  readonly more: boolean;
+  more: boolean;
   /** Set once the batch is on the leader's disk. `atMs` is monotonic. */
   saved?: { readonly watermark: RequiredWatermark; readonly atMs: number };
 }
@@ -52,10 +66,12 @@ export class Archiver {
   /** The number of tasks that this leader removed from the tree without archiving them. */
   dropped = 0;
   private readonly deps: ArchiverDeps;
+  private readonly callSelector = new CallSelector();
+  private readonly encoding: TimeSlicer;
   private batch: Batch | undefined;
   private serial: number;
   /** The watermark of the last completed batch. */
-  private last = { upTo: 0, keysUpTo: 0 };
+  private last = { upTo: 0, keysUpTo: 0, untilMs: 0 };
   private confirmAtMs = 0;
   private nextAtMs = 0;
   private haveWatermarksChanged = false;
@@ -64,7 +80,13 @@ export class Archiver {
 
   constructor(deps: ArchiverDeps) {
     this.deps = deps;
+    this.encoding = new TimeSlicer(deps.bundled.ports.clock);
     this.serial = getWatermark(deps.replica.status(), deps.bundled.epoch);
+  }
+
+  /** The number of ended calls that wait only for the history. */
+  get callBacklog(): number {
+    return this.deps.taskStore.endedCalls.size - this.callSelector.pinned;
   }
 
   tick(): void {
@@ -76,8 +98,7 @@ export class Archiver {
 
   /** Takes a task that is about to run again out of the current batch, whose record would be stale. */
   exclude(task: Task): void {
-    const { batch } = this;
-    if (batch !== undefined) batch.tasks = batch.tasks.filter((other) => other !== task);
+    this.batch?.excluded.add(task);
   }
 
   /**
@@ -123,11 +144,23 @@ export class Archiver {
     const { taskStore, retention, bundled } = this.deps;
     const { tasks, more } = selectDueTasks(taskStore, retention, bundled.ports.clock.wallMs());
     this.nextAtMs = this.nowMs + BATCH_INTERVAL_MS;
-    if (tasks.length === 0) return;
-    const batch = { tasks, more };
+    const calls = this.callSelector.select(taskStore.endedCalls, this.nowMs);
+    if (tasks.length + calls.groups.length === 0) return;
+    const batch = createBatch(tasks, more || calls.more);
     this.batch = batch;
+    const readAndSave = () => {
+      if (tasks.length === 0) this.save(batch, new Map());
+      else this.readPayloads(tasks, (payload) => this.save(batch, payload));
+    };
     // Archive only final states that are committed.
-    bundled.afterCommit(() => this.readPayloads(tasks, (payload) => this.save(batch, payload)));
+    bundled.afterCommit(() => {
+      if (calls.groups.length === 0) return readAndSave();
+      this.encoding.add('', encodeBlocks(bundled, calls.groups, batch.excluded), (encoded) => {
+        batch.blocks = encoded.blocks;
+        batch.more ||= encoded.more;
+        readAndSave();
+      });
+    });
   }
 
   /**
@@ -162,11 +195,15 @@ export class Archiver {
     const { epoch, cipher } = bundled;
     const nowMs = getTrustedClock(bundled.ports).stampMs();
     const keptMs = replica.historyLimits.fullMs;
-    const records = batch.tasks.map((task) => {
+    const tasks = batch.tasks.filter((task) => !batch.excluded.has(task));
+    const records = tasks.map((task) => {
       const stamp = { epoch, serial: ++this.serial, nowMs, keptMs };
       return toHistoryRecord(task, payload.get(task) ?? task.payload, stamp, cipher);
     });
-    this.write(batch, records, nowMs, batch.tasks.some(hasUserKey));
+    const hasKeys = [tasks, ...batch.blocks.map(({ calls }) => calls)].some((all) =>
+      all.some(hasUserKey),
+    );
+    this.write(batch, records, nowMs, hasKeys);
   }
 
   /** Archives the next page of the records again that have their variables in the clear. */
@@ -189,23 +226,37 @@ export class Archiver {
       this.haveWatermarksChanged ||= !isUnused;
     } else if (page.length > 0) {
       const records = page.map((one) => ({ ...one, epoch: bundled.epoch, serial: ++this.serial }));
-      this.batch = { tasks: [], more: false };
+      this.batch = createBatch([], false);
       this.write(this.batch, records, getTrustedClock(bundled.ports).stampMs(), true);
     }
   }
 
   private write(batch: Batch, records: TaskRecord[], nowMs: number, hasKeys: boolean): void {
     const { replica, bundled } = this.deps;
-    const untilMs = nowMs + replica.historyLimits.fullMs;
+    const blocks = batch.blocks.map(({ header, keys, data }) => ({
+      epoch: bundled.epoch,
+      serial: ++this.serial,
+      header,
+      keys,
+      data,
+    }));
+    const retentions = batch.blocks.map(({ calls }) => getRetentionMs(calls[0]!));
+    const keptMs = Math.max(replica.historyLimits.fullMs, ...retentions);
+    // An earlier block may be kept for longer than this batch.
+    const untilMs = Math.max(
+      nowMs + keptMs,
+      Math.min(this.last.untilMs, nowMs + CALL_RETENTION_MS),
+    );
     const watermark = { epoch: bundled.epoch, upTo: this.serial, untilMs };
     const keysUpTo = hasKeys ? watermark.upTo : this.last.keysUpTo;
     this.confirmUse();
-    replica.write(records, watermark, (failure) => {
+    const saved: SaveCallback = (failure) => {
       if (failure === undefined)
         batch.saved = { watermark: { ...watermark, keysUpTo }, atMs: this.nowMs };
       // Our disk has failed the write. The tasks stay in the tree, and a later tick tries again.
       else this.batch = this.pagesToEncrypt = undefined;
-    });
+    };
+    replica.write(records, watermark, saved, { blocks });
   }
 
   /**
@@ -234,8 +285,10 @@ export class Archiver {
     this.batch = undefined;
     // In the meantime a task may have been dropped, or pinned by a new dependent.
     const { taskStore } = this.deps;
+    const isRemovable = (task: Task) => !batch.excluded.has(task) && canArchive(task);
+    const tasks = batch.tasks.filter((task) => taskStore.get(task.id) === task);
     const group = this.remove(
-      batch.tasks.filter((task) => taskStore.get(task.id) === task && canArchive(task)),
+      tasks.concat(...batch.blocks.map(({ calls }) => calls)).filter(isRemovable),
     );
     if (batch.more) this.startBatch();
     return group;
@@ -258,17 +311,26 @@ export class Archiver {
   }
 
   private remove(tasks: readonly Task[]): WriteGroup {
-    const { taskStore, metrics, bundled } = this.deps;
+    const { taskStore, metrics, segments, bundled } = this.deps;
+    const calls: Call[] = [];
+    const deletions: WriteGroup[] = [];
     for (const task of tasks) {
       taskStore.remove(task);
       metrics.onRemoved(task);
+      if (isCall(task)) calls.push(task);
+      else deletions.push(buildDeleteWrites(task.id));
     }
     this.haveWatermarksChanged = false;
     return [
       ...this.accounting.recordArchived(tasks, bundled.acl),
-      ...tasks.flatMap(({ id }) => buildDeleteWrites(id)),
+      ...deletions.flat(),
+      ...segments.remove(calls, bundled.privateAcl()),
     ];
   }
+}
+
+function createBatch(tasks: readonly Task[], more: boolean): Batch {
+  return { tasks, blocks: [], excluded: new Set(), more };
 }
 
 function hasUserKey({ request }: Task): boolean {

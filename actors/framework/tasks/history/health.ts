@@ -17,7 +17,8 @@ import {
 } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { HistoryView } from '#protocol/tasks/history-api.ts';
-import { deriveTaskId, isUserKey } from '../model/identity.ts';
+import { deriveTaskId, hashRequest, isUserKey } from '../model/identity.ts';
+import type { RequiredWatermark } from './accounting.ts';
 import type { Archiver, ArchiverDeps } from './archiver.ts';
 import type { ReplicaStatus } from './messages.ts';
 import { getWatermark } from './replica.ts';
@@ -45,13 +46,19 @@ export class HistoryHealth {
    * is still in memory. Throws if a user-chosen key cannot be checked or stored: UNAVAILABLE while
    * the history is being fetched, otherwise NO_HISTORY.
    */
-  findKeyRecord(key: string | undefined, owner: string): KeyRecord | undefined {
+  findKeyRecord(
+    key: string | undefined,
+    owner: string,
+  ): Pick<KeyRecord, 'id' | 'state' | 'digest'> | undefined {
     const { replica, taskStore, retention } = this.deps;
-    if (key === undefined || taskStore.get(deriveTaskId(key, owner)) !== undefined)
-      return undefined;
+    if (key === undefined) return undefined;
+    const id = deriveTaskId(key, owner);
+    if (taskStore.get(id) !== undefined) return undefined;
     try {
-      const record = replica.store.get(deriveTaskId(key, owner));
+      const record = replica.store.get(id);
       if (record !== undefined && replica.holdsKey(record)) return record;
+      const call = taskStore.archivedCalls?.get(id);
+      if (call !== undefined) return { id, state: call.chart.state, digest: hashRequest(call) };
       if (!isUserKey(key)) return undefined;
     } catch (error) {
       // The history cannot be read. Clients also generate keys, only to retry a request safely. We
@@ -59,7 +66,7 @@ export class HistoryHealth {
       if (isUserKey(key) || !(error instanceof MesozooError)) throw error;
       return undefined;
     }
-    if (this.missing([replica.status()], 'keysUpTo') > 0)
+    if (this.isIncomplete('keysUpTo'))
       throw this.isBeingFetched('keysUpTo')
         ? new MesozooError(
             'UNAVAILABLE',
@@ -82,8 +89,8 @@ export class HistoryHealth {
 
   /** Throws UNAVAILABLE if the leader lacks records that it may soon have, or else NO_HISTORY. */
   requireComplete(): void {
-    const { replica, bundled } = this.deps;
-    if (this.missing([replica.status()], 'upTo') === 0) return;
+    const { bundled } = this.deps;
+    if (!this.isIncomplete('upTo')) return;
     const problem = 'the leading master lacks a part of the history';
     const isNew = bundled.ports.clock.monotonicMs() - this.electedAtMs < PEER_WAIT_MS;
     throw isNew || this.isBeingFetched('upTo')
@@ -144,6 +151,21 @@ export class HistoryHealth {
     };
   }
 
+  /** This runs for each new key, so it avoids the replica's status, and mostly the clock. */
+  private isIncomplete(required: 'upTo' | 'keysUpTo'): boolean {
+    const { store, blocks } = this.deps.replica;
+    if (blocks.unreadable.size > 0)
+      throw new MesozooError(
+        'NO_HISTORY',
+        'the history of the leading master has a damaged block of calls: try again shortly, since it is fetched from another master that has it; if none has it, run: mesozoo status history --accept-loss',
+      );
+    const summary = store.summary();
+    const isBehind = (one: RequiredWatermark) => one[required] > getWatermark(summary, one.epoch);
+    return (
+      this.archiver.accounting.watermarks.some(isBehind) && this.missing([summary], required) > 0
+    );
+  }
+
   private isBeingFetched(required: 'upTo' | 'keysUpTo'): boolean {
     const { replica } = this.deps;
     return (
@@ -153,7 +175,10 @@ export class HistoryHealth {
   }
 
   /** Counts the required records that none of these replicas has. */
-  private missing(copies: readonly ReplicaStatus[], required: 'upTo' | 'keysUpTo'): number {
+  private missing(
+    copies: readonly Pick<ReplicaStatus, 'watermarks'>[],
+    required: 'upTo' | 'keysUpTo',
+  ): number {
     const nowMs = getTrustedClock(this.deps.bundled.ports).nowMs();
     let count = 0;
     for (const watermark of this.archiver.accounting.watermarks) {

@@ -2,10 +2,12 @@
 import type { SaveCallback } from '#actors/ports/actor.ts';
 import {
   type ArchivedEnd,
+  type BlockRecord,
   type Columns,
   comparisons,
   enablesCompaction,
   estimateRecordBytes,
+  getBlockId,
   type HistoryChange,
   type HistoryQuery,
   type HistoryRecord,
@@ -13,10 +15,12 @@ import {
   type HistorySummary,
   isCompacted,
   type KeyRecord,
+  type ListedBlock,
   type ListPosition,
   parseQualifiedId,
   qualifyId,
   type SearchPage,
+  summarizeBlock,
   type TaskRecord,
   type Watermark,
 } from '#actors/ports/history-store.ts';
@@ -27,6 +31,8 @@ export class MemoryHistory implements HistoryStore {
   private readonly tables = new MemoryTables();
   private readonly watermarks = new Map<number, Watermark>();
   private readonly defer: (run: () => void) => void;
+  private readonly blocks = new Map<string, { slot: number; block: BlockRecord }>();
+  private lastSlot = 0;
   private hasBacklog = false;
 
   /** `defer` must run its argument asynchronously. */
@@ -47,6 +53,17 @@ export class MemoryHistory implements HistoryStore {
 
   get(id: string): HistoryRecord | undefined {
     return this.tables.read(id)?.record;
+  }
+
+  getBlock(id: string): BlockRecord | undefined {
+    return this.blocks.get(id)?.block;
+  }
+
+  listBlocks(afterSlot: number, limit: number): readonly ListedBlock[] {
+    return [...this.blocks]
+      .filter(([, { slot }]) => slot > afterSlot)
+      .slice(0, limit)
+      .map(([id, { slot, block }]) => ({ slot, id, block: summarizeBlock(block) }));
   }
 
   listDamaged(): readonly string[] {
@@ -82,11 +99,14 @@ export class MemoryHistory implements HistoryStore {
   }
 
   after(epoch: number, serial: number, limit: number): readonly string[] {
-    return [...this.tables.list(), ...this.tables.keys.values()]
+    return [...this.tables.list(), ...this.tables.keys.values(), ...this.listBlockRecords()]
       .filter((record) => record.epoch === epoch && record.serial > serial)
       .sort((a, b) => a.serial - b.serial)
       .slice(0, limit)
-      .map((record) => (isCompacted(record) ? qualifyId(record) : record.id));
+      .map((record) => {
+        if ('header' in record) return getBlockId(record);
+        return isCompacted(record) ? qualifyId(record) : record.id;
+      });
   }
 
   listEnds(after: number, upTo: number): readonly ArchivedEnd[] {
@@ -110,13 +130,24 @@ export class MemoryHistory implements HistoryStore {
     const { watermark, nowMs } = change;
     tables.compacts ||= enablesCompaction(change);
     this.hasBacklog = applyChange(tables, change);
+    for (const id of change.deletedBlocks ?? []) this.blocks.delete(id);
+    for (const block of change.blocks ?? []) {
+      const slot = this.blocks.get(getBlockId(block))?.slot ?? ++this.lastSlot;
+      this.blocks.set(getBlockId(block), { slot, block });
+    }
     if (watermark && watermark.upTo > (this.watermarks.get(watermark.epoch)?.upTo ?? 0))
       this.watermarks.set(watermark.epoch, watermark);
     for (const key of tables.keys.values()) if (key.keyUntilMs < nowMs) tables.keys.delete(key.id);
-    const epochs = new Set(tables.list().map(({ epoch }) => epoch));
+    const epochs = new Set(
+      [...tables.list(), ...this.listBlockRecords()].map(({ epoch }) => epoch),
+    );
     for (const { epoch, untilMs } of this.watermarks.values())
       if (untilMs < nowMs && !epochs.has(epoch)) this.watermarks.delete(epoch);
     this.defer(() => saved());
+  }
+
+  private listBlockRecords(): BlockRecord[] {
+    return Array.from(this.blocks.values(), ({ block }) => block);
   }
 }
 

@@ -29,6 +29,8 @@ const task = key.extend({
   body: text,
   isCompacted: z.literal(true).optional(),
 });
+const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
+const block = z.object({ epoch: number, serial: number, header: text, keys: bytes, data: bytes });
 export const message = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('has'),
@@ -40,6 +42,8 @@ export const message = z.discriminatedUnion('type', [
     oldDigest: number.optional(),
     oldUnfetched: number.optional(),
     bytes: number,
+    calls: number.optional(),
+    callBytes: number.optional(),
     writeError: text.optional(),
     clock: clockReport.optional(),
     use: z
@@ -49,6 +53,8 @@ export const message = z.discriminatedUnion('type', [
         serial: number,
         nowMs: number,
         inUse: numberRanges,
+        /** The part of `inUse` that live work refers to now. It keeps blocks beyond their time. */
+        live: numberRanges.optional(),
         /** Only release 1.5 reads this. */
         compacts: z.boolean().optional(),
       })
@@ -56,12 +62,14 @@ export const message = z.discriminatedUnion('type', [
     damaged: z.array(text).readonly().optional(),
   }),
   z.object({ type: z.literal('repair'), record: z.union([task, key]) }),
+  z.object({ type: z.literal('repairBlock'), block }),
   z.object({ type: z.literal('fetch'), from, epoch: number, after: number }),
   z.object({
     type: z.literal('records'),
     after: number,
     watermark,
     records: z.array(z.union([task, key])),
+    blocks: z.array(block).optional(),
   }),
 ]);
 export type Message<Type = string> = Extract<z.output<typeof message>, { type: Type }>;

@@ -18,16 +18,20 @@ export interface HistoryLimits {
   readonly fullMs: number;
   /** Tasks are evicted beyond it, but never idempotency keys. */
   readonly bytesMax: number;
+  /** The blocks of calls count only here. None is evicted: beyond it, new calls are refused. */
+  readonly callBytesMax: number;
 }
 export const defaultHistoryLimits: HistoryLimits = {
   timeMs: 1096 * DAY_MS,
   fullMs: 7 * DAY_MS,
   bytesMax: 1024 ** 3,
+  callBytesMax: 1024 ** 3,
 };
 
 /** A `timeMs` that is given alone applies to keys and retries too. */
 export function resolveHistoryLimits(given: Partial<HistoryLimits> = {}): HistoryLimits {
   const { timeMs = defaultHistoryLimits.timeMs, bytesMax = defaultHistoryLimits.bytesMax } = given;
   const fullMs = given.fullMs ?? given.timeMs ?? defaultHistoryLimits.fullMs;
-  return { timeMs, fullMs: Math.min(fullMs, timeMs), bytesMax };
+  const { callBytesMax = defaultHistoryLimits.callBytesMax } = given;
+  return { timeMs, fullMs: Math.min(fullMs, timeMs), bytesMax, callBytesMax };
 }

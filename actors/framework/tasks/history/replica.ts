@@ -9,11 +9,14 @@ import { getTrustedClock } from '#actors/core/retention-clock.ts';
 import { msUntilAlignedTick } from '#actors/core/timer-coalescing.ts';
 import type { Ports, SaveCallback, TrustedClock } from '#actors/ports/actor.ts';
 import {
-  estimateRecordBytes,
+  getBlockId,
+  type HistoryChange,
   type HistoryRecord,
   type HistoryStore,
   type HistorySummary,
+  isBlockId,
   qualifyId,
+  summarizeBlock,
   type Watermark,
 } from '#actors/ports/history-store.ts';
 import { FragmentAssembler, publishInFragments } from '#actors/shared/fragments.ts';
@@ -21,11 +24,12 @@ import { pack, unpack } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { assertMessageFormat, formatVersions } from '#protocol/core/formats.ts';
 import type { MasterId } from '#protocol/core/ids.ts';
-import { limits } from '#protocol/core/limits.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
 import { includesNumber } from '#protocol/tasks/in-use.ts';
+import { BlockIndex } from '../blocks/block-index.ts';
 import { type Message, message, type ReplicaStatus, type UseReport } from './messages.ts';
 import { type HistoryLimits, resolveHistoryLimits } from './options.ts';
+import { readPage } from './pages.ts';
 import { WatermarkExchange } from './watermarks.ts';
 
 const ANNOUNCE_INTERVAL_MS = 1_000;
@@ -43,7 +47,11 @@ const PRUNE_MS = 60_000;
 const BACKLOG_PAUSE_MS = 20;
 /** A disk whose write takes longer than this is considered failed. */
 const WRITE_TIMEOUT_MS = 30_000;
-const PAGE_RECORDS = 500;
+/** Each search for expired blocks examines all headers. */
+const BLOCK_EXPIRY_MS = 10_000;
+
+/** What a write changes besides its records. */
+type Extras = Pick<HistoryChange, 'blocks' | 'deletedBlocks' | 'discarded'>;
 
 export interface ReplicaOptions {
   readonly cluster: string;
@@ -53,6 +61,7 @@ export interface ReplicaOptions {
 
 export class HistoryReplica {
   readonly store: HistoryStore;
+  readonly blocks: BlockIndex;
   readonly historyLimits: HistoryLimits;
   private readonly ports: Ports;
   private readonly trustedClock: TrustedClock;
@@ -75,11 +84,13 @@ export class HistoryReplica {
   private oldUnfetched = 0;
   private fetchAtMs = 0;
   private pruneAtMs = 0;
+  private expireBlocksAtMs = 0;
 
   /** The replica lives as long as its ports. It sends nothing until some history exists. */
   constructor(ports: Ports & { readonly history: HistoryStore }, options: ReplicaOptions) {
     this.ports = ports;
     this.store = ports.history;
+    this.blocks = new BlockIndex(this.store);
     this.trustedClock = getTrustedClock(ports);
     this.masterId = options.masterId;
     this.exchange = new WatermarkExchange(this.store);
@@ -111,6 +122,8 @@ export class HistoryReplica {
       type: 'has',
       from: this.masterId,
       ...this.store.summary(),
+      calls: this.blocks.calls,
+      callBytes: this.blocks.bytes.total,
       oldUnfetched: this.oldUnfetched,
       writeError: this.writeError,
       damaged: this.store.listDamaged(),
@@ -142,7 +155,9 @@ export class HistoryReplica {
   /** Deletes the damaged records that no peer has repaired, which would be reported for years. */
   discardDamaged(): void {
     const discarded = this.store.listDamaged().filter((id) => this.isBeyondRepair(id));
-    if (discarded.length > 0) this.write([], undefined, () => undefined, discarded);
+    const deletedBlocks = discarded.filter(isBlockId);
+    if (discarded.length > 0)
+      this.write([], undefined, () => undefined, { discarded, deletedBlocks });
   }
 
   /** Writes records, and announces the new watermark to the peers once they are on disk. */
@@ -150,13 +165,12 @@ export class HistoryReplica {
     records: readonly HistoryRecord[],
     watermark: Watermark | undefined,
     saved: SaveCallback,
-    discarded?: readonly string[],
+    extras: Extras = {},
   ): void {
     const { log } = this.ports;
     const { timeMs, fullMs, bytesMax } = this.historyLimits;
     const { inUse, epoch } = this.use;
-    const watermarks = this.store.summary().watermarks.concat(watermark ?? []);
-    const nowMs = watermarks.some((one) => isAfterReport(one, this.use)) ? 0 : this.expiryNowMs;
+    const nowMs = this.getPruningMs(watermark);
     const ages = {
       nowMs,
       oldestMs: nowMs - timeMs,
@@ -164,8 +178,9 @@ export class HistoryReplica {
     };
     this.writes.push(this.nowMs);
     this.start();
-    this.store.write({ records, watermark, discarded, inUse, bytesMax, ...ages }, (failure) => {
+    this.store.write({ records, watermark, ...extras, inUse, bytesMax, ...ages }, (failure) => {
       this.writes.shift();
+      if (failure === undefined) this.indexBlocks(extras);
       if (failure !== undefined && this.failure === undefined)
         log.error('history cannot be written', { error: failure.message });
       if (failure === undefined && this.failure !== undefined)
@@ -183,6 +198,12 @@ export class HistoryReplica {
   /** The wall time by which records and keys expire. */
   private get expiryNowMs(): number {
     return Math.min(this.use.nowMs, this.trustedClock.nowMs());
+  }
+
+  /** Like `expiryNowMs`, but 0 if the last report does not cover all records and this watermark. */
+  private getPruningMs(watermark?: Watermark): number {
+    const watermarks = this.store.summary().watermarks.concat(watermark ?? []);
+    return watermarks.some((one) => isAfterReport(one, this.use)) ? 0 : this.expiryNowMs;
   }
 
   private get isInSync(): boolean {
@@ -229,6 +250,25 @@ export class HistoryReplica {
     );
     this.announce(status);
     if (nowMs >= this.pruneAtMs && this.writes.length === 0) this.prune();
+    if (nowMs >= this.expireBlocksAtMs) this.expireBlocks();
+  }
+
+  private expireBlocks(): void {
+    const nowMs = this.getPruningMs();
+    if (nowMs === 0 || this.writes.length > 1) return;
+    this.expireBlocksAtMs = this.nowMs + BLOCK_EXPIRY_MS;
+    const deletedBlocks = this.blocks.listExpired(nowMs, this.use.live ?? this.use.inUse);
+    if (deletedBlocks.length === 0) return;
+    // More may have expired than one write deletes.
+    const saved: SaveCallback = (failure) => {
+      if (failure === undefined) this.expireBlocksAtMs = 0;
+    };
+    this.write([], undefined, saved, { deletedBlocks });
+  }
+
+  private indexBlocks({ blocks = [], deletedBlocks = [] }: Extras): void {
+    if (deletedBlocks.length > 0) this.blocks.remove(deletedBlocks);
+    for (const block of blocks) this.blocks.add(summarizeBlock(block));
   }
 
   private prune(): void {
@@ -275,7 +315,7 @@ export class HistoryReplica {
     }
     if (read.type === 'has') this.onAnnouncement(read);
     else if (read.type === 'fetch') this.onFetch(read);
-    else if (read.type === 'repair') this.onRepair(read);
+    else if (read.type === 'repair' || read.type === 'repairBlock') this.onRepair(read);
     else this.onRecords(read);
   }
 
@@ -290,27 +330,37 @@ export class HistoryReplica {
     this.fetch([peer]);
     this.start();
     for (const id of peer.damaged ?? []) {
-      const record = this.getIfReadable(id);
-      if (record) this.send(this.subjects.historyTo(peer.from), { type: 'repair', record });
+      const repair = this.buildRepair(id);
+      if (repair) this.send(this.subjects.historyTo(peer.from), repair);
     }
   }
 
-  private onRepair({ record }: Message<'repair'>): void {
+  private onRepair(repair: Message<'repair' | 'repairBlock'>): void {
+    const records = repair.type === 'repair' ? [repair.record] : [];
+    const blocks = repair.type === 'repair' ? [] : [repair.block];
+    const ids = records
+      .flatMap((record) => ('body' in record ? [record.id, qualifyId(record)] : record.id))
+      .concat(blocks.map(getBlockId));
     // Each write is announced, so peers would resend the records whose write is pending.
-    const ids = 'body' in record ? [record.id, qualifyId(record)] : [record.id];
     const id = this.store.listDamaged().find((damaged) => ids.includes(damaged));
     if (id === undefined || this.repairing.has(id)) return;
     this.repairing.add(id);
-    this.write([record], undefined, (failure) => {
+    const saved: SaveCallback = (failure) => {
       this.ports.clock.after(FETCH_RETRY_MS, () => this.repairing.delete(id));
-      if (!failure) this.ports.log.warn('history record was repaired', { taskId: record.id });
-    });
+      if (!failure) this.ports.log.warn('history record was repaired', { taskId: ids[0] });
+    };
+    this.write(records, undefined, saved, { blocks });
   }
 
   /** Returns undefined also if our own copy is damaged or our history cannot be read. */
-  private getIfReadable(id: string): HistoryRecord | undefined {
+  private buildRepair(id: string): Message | undefined {
     try {
-      return this.store.get(id);
+      if (isBlockId(id)) {
+        const block = this.store.getBlock(id);
+        return block && { type: 'repairBlock', block };
+      }
+      const record = this.store.get(id);
+      return record && { type: 'repair', record };
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
       return undefined;
@@ -336,13 +386,15 @@ export class HistoryReplica {
     // We no longer have this epoch: its watermark has expired since we announced it.
     if (watermark === undefined) return;
     try {
-      const { records, more } = this.readPage(epoch, after);
-      const upTo = more ? (records.at(-1)?.serial ?? after) : watermark.upTo;
+      // Reading a damaged record would fail the whole page and stop the replication.
+      const page = readPage(this.store, epoch, after, (id) => this.isBeyondRepair(id));
+      const { records, blocks, upTo = watermark.upTo } = page;
       this.send(this.subjects.historyTo(from), {
         type: 'records',
         after,
         watermark: { ...watermark, upTo },
         records,
+        blocks,
       });
     } catch (error) {
       if (!(error instanceof MesozooError)) throw error;
@@ -350,33 +402,17 @@ export class HistoryReplica {
     }
   }
 
-  private readPage(epoch: number, after: number): { records: HistoryRecord[]; more: boolean } {
-    const ids = this.store.after(epoch, after, PAGE_RECORDS);
-    const records: HistoryRecord[] = [];
-    let bytes = 0;
-    for (const id of ids) {
-      // Reading it would fail the whole page and stop the replication, so we leave it out.
-      if (this.isBeyondRepair(id)) continue;
-      const record = this.store.get(id);
-      // A concurrent write has removed or replaced the record.
-      if (record?.epoch !== epoch) continue;
-      bytes += estimateRecordBytes(record);
-      if (bytes > limits.pageBytes && records.length > 0) return { records, more: true };
-      records.push(record);
-    }
-    return { records, more: ids.length === PAGE_RECORDS };
-  }
-
-  private onRecords({ after, watermark, records }: Message<'records'>): void {
+  private onRecords({ after, watermark, records, blocks }: Message<'records'>): void {
     // The page answers an older fetch, and does not begin at our watermark. Storing it could leave
     // a gap below the new watermark. While a page is written, we fetch no other.
     if (after !== (this.exchange.getPositions().get(watermark.epoch) ?? 0)) return;
     this.fetchAtMs = Number.POSITIVE_INFINITY;
-    this.write(records, watermark, (failure) => {
+    const saved: SaveCallback = (failure) => {
       if (failure === undefined) this.exchange.onFetched(watermark, this.peerStatuses());
       this.fetchAtMs = failure === undefined ? 0 : this.nowMs + FETCH_RETRY_MS;
       this.fetch([...this.peers.values()].sort((a, b) => b.lastSeenAtMs - a.lastSeenAtMs));
-    });
+    };
+    this.write(records, watermark, saved, { blocks });
   }
 
   private send(subject: string, outgoing: Message): void {

@@ -214,6 +214,8 @@ export class UseTracker {
   private onChanged(task: Task): void {
     this.track(task);
     const { chart, order, endedAtMs, array, element } = task;
+    // The age of a call counts from its archiving, and it has no artifacts.
+    if (task.call !== undefined) return;
     // The task would expire early by its own end time, so its age counts from now.
     if (chart.isFinal && endedAtMs! < this.tickAtMs - LATE_END_MS)
       this.released.push([order, order]);
@@ -227,8 +229,8 @@ export class UseTracker {
     // An element's array stands for it, unless it was given dependencies of its own.
     if (element !== undefined && changed === undefined) return;
     const known = this.references.get(task);
-    // A task that runs again keeps the output of its earlier attempts.
-    const refers = array || request.dependsOn.length > 0 || task.restarts;
+    // A task that runs again keeps the output of its earlier attempts. A call has it in its record.
+    const refers = array || request.dependsOn.length > 0 || (task.restarts && !task.call);
     if (chart.isFinal) this.release(task);
     else if (known ? known.request !== request : refers) this.resolve(task);
     const workflow = this.workflowsByTask.get(task) ?? this.joinWorkflow(task);

@@ -90,19 +90,52 @@ export class CallEncoder {
   }
 }
 
-/** Throws if the data is damaged. Its encryption vouches for its content. */
-export function decodeCalls(data: Uint8Array, seal: Seal): DecodedCalls {
+/** Throws BAD_REQUEST if the data is damaged. Its encryption vouches for its content. */
+function decodeLines(data: Uint8Array, seal: Seal): string[] {
   const compressed = seal.unsealBytes(data);
   if (compressed === undefined)
     throw new MesozooError(
       'BAD_REQUEST',
       'its calls are damaged, or were encrypted with the secret of another cluster',
     );
+  return zstdDecompressSync(compressed).toString().split('\n');
+}
+
+/** The full rows of a block. Each is parsed only when it is read. */
+export class CallRows {
+  readonly templates: TaskRequest[] = [];
+  private readonly lines: string[] = [];
+  private readonly calls: Call[] = [];
+
+  /** Throws as `decodeLines`. */
+  constructor(data: Uint8Array, seal: Seal) {
+    for (const line of decodeLines(data, seal))
+      if (line.startsWith(TEMPLATE_PREFIX)) this.templates.push(decodeTemplate(line));
+      else this.lines.push(line);
+  }
+
+  get count(): number {
+    return this.lines.length;
+  }
+
+  restore(index: number): Call {
+    this.calls[index] ??= restoreCall(this, JSON.parse(this.lines[index]!));
+    return this.calls[index];
+  }
+
+  /** Returns the indexes of the rows that contain this part of an id, in any field. */
+  search(part: string): number[] {
+    return [...this.lines.keys()].filter((index) => this.lines[index]!.includes(part));
+  }
+}
+
+/** Throws as `decodeLines`. */
+export function decodeCalls(data: Uint8Array, seal: Seal): DecodedCalls {
   const templates: TaskRequest[] = [];
   const rows: CallRow[] = [];
   const lengths: number[] = [];
   let removed: number[] = [];
-  for (const line of zstdDecompressSync(compressed).toString().split('\n')) {
+  for (const line of decodeLines(data, seal)) {
     if (line.startsWith(TEMPLATE_PREFIX)) {
       templates.push(decodeTemplate(line));
       continue;

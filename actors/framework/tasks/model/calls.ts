@@ -1,6 +1,6 @@
 /** What only the tasks have that are calls of a function: their ids, requests and records. */
 
-import { toStoredName } from '#protocol/auth/owned-names.ts';
+import { parseQualifiedName, toStoredName } from '#protocol/auth/owned-names.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
@@ -59,4 +59,9 @@ export function buildCallRequest(
 /** Returns the request with its input, as a client could submit it again. */
 export function withInput({ request, call }: Pick<Task, 'request' | 'call'>): TaskRequest {
   return call?.input === undefined ? request : { ...request, input: JSON.parse(call.input) };
+}
+
+/** Returns the name of the called function without its owner, as filters take it. */
+export function getFunctionName({ function: name }: TaskRequest): string | undefined {
+  return name?.includes('@') ? parseQualifiedName(name).name : name;
 }

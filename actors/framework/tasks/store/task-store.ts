@@ -12,6 +12,7 @@ import type { TaskId } from '#protocol/core/ids.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import type { AclEntry } from '#protocol/znodes/operations.ts';
+import type { ArchivedCalls } from '../blocks/archived-calls.ts';
 import { countUncreated } from '../model/array-progress.ts';
 import { type Call, isCall } from '../model/calls.ts';
 import { isUserKey, TASK_REFERENCE } from '../model/identity.ts';
@@ -69,6 +70,7 @@ export class TaskStore {
   readonly writeListeners: ((task: Task) => void)[] = [];
   /** The tasks that have moved to the history. */
   archived: ArchivedTasks | undefined;
+  archivedCalls: ArchivedCalls | undefined;
   /** Throws UNAVAILABLE or NO_HISTORY if the leader lacks a part of the history. */
   requireCompleteHistory: (() => void) | undefined;
   /** Earlier leaders have archived no task above this number, so a missing part has none either. */
@@ -98,7 +100,13 @@ export class TaskStore {
 
   /** Like `get`, but falls back to the history. Throws NO_HISTORY. */
   find(id: TaskId): Task | undefined {
-    return this.tasks.get(id) ?? this.archived?.get(id);
+    const task = this.tasks.get(id);
+    if (task !== undefined) return task;
+    const call = this.archivedCalls?.get(id);
+    if (call !== undefined && call.request.idempotencyKey === undefined) return call;
+    // An expired key may have been used again for the other kind of task.
+    const command = this.archived?.get(id);
+    return (command?.order ?? 0) > (call?.order ?? 0) ? command : call;
   }
 
   /**
@@ -153,7 +161,7 @@ export class TaskStore {
     const query = { numbers: [number], order: 'oldest', limit: 1 } as const;
     if (this.idsByNumber.has(number)) return this.idsByNumber.get(number);
     const row = this.archived?.history.list(query)[0];
-    return row && this.findListed(row, true)?.id;
+    return (row ? this.findListed(row, true) : this.archivedCalls?.getByNumber(number))?.id;
   }
 
   all(): Iterable<Task> {
@@ -180,7 +188,8 @@ export class TaskStore {
    */
   skipNumbers(upTo: number): void {
     this.archivedEarlierUpTo = upTo;
-    this.lastNumber = Math.max(this.lastNumber, upTo, this.archived?.findLastNumber() ?? 0);
+    const archived = [this.archived?.findLastNumber() ?? 0, this.archivedCalls?.lastNumber ?? 0];
+    this.lastNumber = Math.max(this.lastNumber, upTo, ...archived);
   }
 
   /** Adds a task that is already in the tree. */
