@@ -59,6 +59,7 @@ void runProcess({
     // the host's name does not resolve to that, nobody would reach us, so we advertise `localhost`.
     const isNameWrong = config.hostname === hostname() && isOnlyAtLocalhost(settings);
     const { history: directory, historyMib = directory === undefined ? 32 : 1024 } = config;
+    const { callHistoryMib = directory === undefined ? 32 : 1024 } = config;
     const unlock = directory === undefined ? undefined : await lockDirectory(directory);
     const trusted = directory === undefined ? undefined : openTrustedClock(directory, log);
     const history = directory === undefined ? undefined : new SqliteHistory(directory, log);
@@ -170,6 +171,7 @@ void runProcess({
               timeMs: config.historyDays && config.historyDays * DAY_MS,
               fullMs: config.historyRetryDays && config.historyRetryDays * DAY_MS,
               bytesMax: historyMib * 1024 ** 2,
+              callBytesMax: callHistoryMib * 1024 ** 2,
             },
             retention: { count: config.endedTasksInTree },
           }),

@@ -31,6 +31,13 @@ export interface HistoryView {
   readonly bytesMax: number;
   /** The number of ended tasks that are not archived yet. */
   readonly tasksInTree: number;
+  /** Calls have their own retention and size. Omitted by release 1.5. */
+  readonly calls?: {
+    /** Unless their function has a shorter time. */
+    readonly keptMs: number;
+    readonly bytesMax: number;
+    readonly inTree: number;
+  };
   /** The replicas of the reachable masters, the leader's first. */
   readonly copies: readonly {
     readonly masterId: string;
@@ -38,7 +45,10 @@ export interface HistoryView {
     /** How many of them have lost their script, environment and files. */
     readonly compactedTasks?: number | undefined;
     readonly bytes: number;
-    /** The number of archived tasks that this replica lacks. */
+    /** They count neither in `tasks` nor in `bytes`. */
+    readonly calls?: number | undefined;
+    readonly callBytes?: number | undefined;
+    /** The number of archived tasks, and of blocks of calls, that this replica lacks. */
     readonly missing: number;
     /** The reason why the replica cannot be written. */
     readonly writeError?: string | undefined;

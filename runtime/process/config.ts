@@ -247,6 +247,7 @@ const schemas = {
       historyDays: days.optional(),
       historyRetryDays: days.optional(),
       historyMib: amount.optional(),
+      callHistoryMib: amount.optional(),
       endedTasksInTree: integer.min(0).max(50_000).default(10_000),
       /** The account name of the user `local`. Defaults to the account that runs the master. */
       account: z.string().min(1).max(256).optional(),

@@ -54,6 +54,7 @@ import { EndRequests } from './ends/requests.ts';
 import { EndSequence } from './ends/sequence.ts';
 import { listPastAllocations } from './history/accounting.ts';
 import { Archiver } from './history/archiver.ts';
+import { CallStoreLimit } from './history/call-limit.ts';
 import { HistoryHealth } from './history/health.ts';
 import type { Retention } from './history/options.ts';
 import type { HistoryReplica } from './history/replica.ts';
@@ -122,6 +123,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   readonly uses: UseTracker;
   readonly archiver: Archiver;
   readonly health: HistoryHealth;
+  private readonly callStoreLimit: CallStoreLimit;
   readonly functions = new FunctionStore();
   readonly calls: CallDispatcher;
   readonly explainDeps: TaskComponents['explainDeps'];
@@ -165,6 +167,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     };
     this.archiver = new Archiver(archiverDeps);
     this.health = new HistoryHealth(archiverDeps, this.archiver);
+    this.callStoreLimit = new CallStoreLimit(replica, this.archiver, getHolder);
     taskStore.requireCompleteHistory = () => this.health.requireComplete();
     this.subjects = createSubjects(deps.cluster);
     this.requests = new ResourceRequests(deps.launches, clock);
@@ -235,6 +238,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       admission,
       lifecycle,
       findStartingService,
+      storeLimit: this.callStoreLimit,
     });
     this.callSubmitter = callSubmitter;
     const submitDeps = { ...deps, ...deps.ports, admission, taskStore, lifecycle, callSubmitter };
@@ -480,6 +484,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
 
   *listProblems() {
     yield* this.health.listProblems();
+    yield* this.callStoreLimit.listProblems();
     yield* this.requests.lostTasks.listProblems();
     yield* this.heldTasks.listProblems();
     yield* this.calls.monitor.listProblems();

@@ -16,6 +16,7 @@ import {
   type ProblemText,
 } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { limits } from '#protocol/core/limits.ts';
 import type { HistoryView } from '#protocol/tasks/history-api.ts';
 import { deriveTaskId, hashRequest, isUserKey } from '../model/identity.ts';
 import type { RequiredWatermark } from './accounting.ts';
@@ -142,10 +143,15 @@ export class HistoryHealth {
       retryMs: replica.historyLimits.fullMs,
       bytesMax: replica.historyLimits.bytesMax,
       tasksInTree: taskStore.endedCount,
+      calls: {
+        keptMs: 1000 * limits.callRetentionSeconds,
+        bytesMax: replica.historyLimits.callBytesMax,
+        inTree: taskStore.endedCalls.size,
+      },
       copies: [replica.status(), ...replica.peerStatuses()].map((one) => {
-        const { from: masterId, tasks, compactedTasks, bytes, writeError } = one;
+        const { from: masterId, tasks, compactedTasks, bytes, calls, callBytes, writeError } = one;
         const missing = this.missing([one], 'upTo') + (one.oldUnfetched ?? 0);
-        return { masterId, tasks, compactedTasks, bytes, missing, writeError };
+        return { masterId, tasks, compactedTasks, bytes, calls, callBytes, missing, writeError };
       }),
       warnings: this.warnings(),
     };

@@ -24,6 +24,7 @@ export interface CallSubmitterDeps extends Pick<BundledDeps, 'ports' | 'getCalle
   readonly taskStore: TaskStore;
   readonly functions: FunctionStore;
   readonly lifecycle: TaskLifecycle;
+  readonly storeLimit: { requireRoom(owner: string, usesReserve?: boolean): void };
   /** Returns the name of a service of this owner whose workers have yet to declare their functions. */
   readonly findStartingService: (owner: string) => string | undefined;
 }
@@ -64,6 +65,7 @@ export class CallSubmitter {
       key === undefined ? buildCallId(first + index, suffix) : deriveTaskId(key, owner),
     );
     lifecycle.leases.requireLive({ request: template });
+    this.deps.storeLimit.requireRoom(owner, usesReserve);
     taskStore.liveLimit.requireRoomForCalls(owner, template, inputs, usesReserve);
     const atMs = ports.clock.wallMs();
     validateTimes(template, atMs);

@@ -1,0 +1,152 @@
+/** Calls in the history, across failures of masters and their disks. */
+
+import { afterEach, expect, test } from 'vitest';
+import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
+import type { HistoryLimits } from './options.ts';
+import { ArchiveCluster, Disk, range } from './testing/archive-cluster.ts';
+
+let cluster: ArchiveCluster;
+afterEach(() => expect(cluster.crashes).toEqual([]));
+
+function start(historyLimits: Partial<HistoryLimits> = {}) {
+  cluster = new ArchiveCluster((defer) => new Disk(defer), historyLimits);
+  const functions = [{ name: 'echo' }, { name: 'brief', retentionSeconds: 120 }];
+  return cluster.addWorker({ concurrency: 1000, functions });
+}
+
+const listSegments = () =>
+  [...cluster.coord.nodes.keys()].filter((path) => path.startsWith(`${treePaths.calls}/`));
+const getCode = (name: string, request: object) => cluster.refusal(name, request)?.code;
+const keyed = { function: 'echo', input: 1, idempotencyKey: 'k' };
+
+function listResults(taskIds: readonly string[]): unknown[] {
+  const { tasks } = cluster.ask('task.wait', { taskIds }) as TaskReplies['wait'];
+  return tasks.map(({ result }) => result);
+}
+
+function listEnds(after: string): string[] {
+  const ids: string[] = [];
+  for (let position = after; ;) {
+    const page = cluster.ask('task.ends', {
+      after: position,
+      timeoutSeconds: 0,
+    }) as TaskReplies['ends'];
+    ids.push(...page.ends.map(({ taskId }) => taskId));
+    if (!page.more) return ids;
+    position = page.position;
+  }
+}
+
+test('ended calls leave the tree, and the next leader has their results, numbers and keys', () => {
+  start();
+  const second = cluster.addMaster('m2');
+  const ids = [...cluster.callAll(range(400)), ...cluster.callAll(range(400, 400), {}, 'key')];
+  const before = cluster.get(ids[7]!);
+  cluster.archive();
+  expect(listSegments()).toEqual([]);
+  cluster.switchTo(second);
+  expect(listResults(ids.slice(200, 600))).toEqual(range(400, 200));
+  expect(cluster.get(String(before.number))).toMatchObject({
+    taskId: ids[7],
+    request: before.request,
+  });
+  expect(getCode('task.get', { taskId: ids[7]!.replace(/\w+$/, '0123456789') })).toBe('NO_TASK');
+  expect(cluster.callAll(range(400, 400), {}, 'key')).toEqual(ids.slice(400));
+  expect(getCode('task.submit', { ...keyed, idempotencyKey: 'key3' })).toBe('IDEMPOTENCY_CONFLICT');
+  expect(getCode('task.submit', { command: 'true', idempotencyKey: 'key3' })).toBe(
+    'IDEMPOTENCY_CONFLICT',
+  );
+  expect(cluster.countUsed()).toBe(800);
+  expect(cluster.get(cluster.call()).number).toBe(before.number + 793);
+});
+
+test('a failover at any moment of the archiving loses no call, and counts each once', () => {
+  for (let delayMs = 0; delayMs < 1400; delayMs += delayMs < 300 ? 10 : 100) {
+    start();
+    const second = cluster.addMaster('m2');
+    cluster.call();
+    cluster.archive();
+    cluster.run(2000);
+    const { position } = cluster.ask('task.ends', { timeoutSeconds: 0 }) as TaskReplies['ends'];
+    const ids = cluster.callAll(range(5));
+    cluster.run(delayMs);
+    cluster.switchTo(second);
+    cluster.run(3000);
+    cluster.archive();
+    expect(listResults(ids)).toEqual(range(5));
+    expect(listEnds(position)).toEqual(ids);
+    expect(cluster.countUsed()).toBe(6);
+    expect(listSegments()).toEqual([]);
+    expect(cluster.crashes).toEqual([]);
+  }
+});
+
+test('a call that runs again while its block is written stays, and its last run counts', () => {
+  const worker = start();
+  const taskId = cluster.call();
+  cluster.world.runUntil(() => cluster.first.history.listBlocks(0, 1).length > 0);
+  worker.run = () => ({ result: '"second"' });
+  expect(cluster.ask('task.requeue', { taskId, evenIfEnded: true }).error).toBeUndefined();
+  cluster.archive();
+  expect(cluster.get(taskId).attempts).toBe(2);
+  expect(listResults([taskId])).toEqual(['second']);
+  expect(cluster.countUsed()).toBe(1);
+});
+
+test('a trickle of calls shares blocks', () => {
+  start();
+  for (const input of range(200)) {
+    cluster.call({ input });
+    cluster.run(1000);
+  }
+  expect(cluster.first.history.listBlocks(0, 1000).length).toBeLessThan(13);
+  expect(cluster.getHistory().calls!.inTree).toBeLessThan(32);
+});
+
+test('a leader without the blocks refuses new keys until it has them', () => {
+  start();
+  const taskId = cluster.call(keyed);
+  cluster.archive();
+  cluster.leader.kill();
+  cluster.switchTo(cluster.addMaster('m2'));
+  expect(getCode('task.submit', keyed)).toBe('NO_HISTORY');
+  expect(getCode('task.get', { taskId })).toBe('UNAVAILABLE');
+  expect(getCode('task.submit', { function: 'echo' })).toBeUndefined();
+  cluster.addMaster('m1b', cluster.first.history);
+  cluster.run(3000);
+  expect(cluster.ask('task.submit', keyed)).toEqual({ taskId, state: 'TASK_FINISHED' });
+});
+
+test('a call and its key expire after the time of its function, unless a live task depends on it', () => {
+  start();
+  const brief = { function: 'brief' };
+  const lasting = cluster.call();
+  const unused = cluster.call({ ...keyed, ...brief });
+  cluster.archive();
+  const used = cluster.call(brief);
+  cluster.archive();
+  const dependent = cluster.submit({ name: 'later', held: true, dependsOn: [used] });
+  cluster.run(110_000);
+  expect(listResults([unused])).toEqual([1]);
+  cluster.run(30_000);
+  const listCodes = () => [lasting, used, unused].map((taskId) => getCode('task.get', { taskId }));
+  expect(listCodes()).toEqual([undefined, undefined, 'NO_TASK']);
+  cluster.ask('task.kill', { taskId: dependent });
+  cluster.run(20_000);
+  expect(listCodes()).toEqual([undefined, 'NO_TASK', 'NO_TASK']);
+  expect(listResults([cluster.call({ ...keyed, input: 2 })])).toEqual([2]);
+});
+
+test('a full store refuses new calls until some expire, and deletes none early', () => {
+  start({ callBytesMax: 2000, bytesMax: 1 });
+  const ids = cluster.callAll(range(300), { function: 'brief' });
+  cluster.archive();
+  expect(cluster.refusal('task.submit', { function: 'echo' }).message).toContain(
+    '--call-history-mib',
+  );
+  cluster.run(100_000);
+  expect(listResults(ids)).toEqual(range(300));
+  cluster.run(40_000);
+  expect(getCode('task.submit', { function: 'echo' })).toBeUndefined();
+});
