@@ -27,12 +27,12 @@ export class CallStoreLimit {
     this.limit = new SharedLimit({
       what: 'bytes for the results of calls',
       limit: replica.historyLimits.callBytesMax,
-      code: 'LIMIT_EXCEEDED',
+      code: 'QUOTA_EXCEEDED',
       remedy: REMEDY,
     });
   }
 
-  /** Throws LIMIT_EXCEEDED, NO_HISTORY or TOO_MANY_REQUESTS. For `usesReserve`, see `Submission`. */
+  /** Throws QUOTA_EXCEEDED, NO_HISTORY or TOO_MANY_REQUESTS. For `usesReserve`, see `Submission`. */
   requireRoom(owner: string, usesReserve = false): void {
     const holder: Holder = usesReserve ? { name: owner, allowance: 'all' } : this.getHolder(owner);
     this.limit.require(this.replica.blocks.bytes, holder);

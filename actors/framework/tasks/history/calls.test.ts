@@ -21,7 +21,7 @@ const getCode = (name: string, request: object) => cluster.refusal(name, request
 const keyed = { function: 'echo', input: 1, idempotencyKey: 'k' };
 
 function listResults(taskIds: readonly string[]): unknown[] {
-  const { tasks } = cluster.ask('task.wait', { taskIds }) as TaskReplies['wait'];
+  const { tasks } = cluster.ask('task.wait', { taskIds }) as unknown as TaskReplies['wait'];
   return tasks.map(({ result }) => result);
 }
 
@@ -31,7 +31,7 @@ function listEnds(after: string): string[] {
     const page = cluster.ask('task.ends', {
       after: position,
       timeoutSeconds: 0,
-    }) as TaskReplies['ends'];
+    }) as unknown as TaskReplies['ends'];
     ids.push(...page.ends.map(({ taskId }) => taskId));
     if (!page.more) return ids;
     position = page.position;
@@ -54,7 +54,7 @@ test('ended calls leave the tree, and the next leader has their results, numbers
   expect(getCode('task.get', { taskId: ids[7]!.replace(/\w+$/, '0123456789') })).toBe('NO_TASK');
   expect(cluster.callAll(range(400, 400), {}, 'key')).toEqual(ids.slice(400));
   expect(getCode('task.submit', { ...keyed, idempotencyKey: 'key3' })).toBe('IDEMPOTENCY_CONFLICT');
-  expect(getCode('task.submit', { command: 'true', idempotencyKey: 'key3' })).toBe(
+  expect(getCode('task.submit', { name: 'job', command: 'true', idempotencyKey: 'key3' })).toBe(
     'IDEMPOTENCY_CONFLICT',
   );
   expect(cluster.countUsed()).toBe(800);
@@ -68,7 +68,9 @@ test('a failover at any moment of the archiving loses no call, and counts each o
     cluster.call();
     cluster.archive();
     cluster.run(2000);
-    const { position } = cluster.ask('task.ends', { timeoutSeconds: 0 }) as TaskReplies['ends'];
+    const { position } = cluster.ask('task.ends', {
+      timeoutSeconds: 0,
+    }) as unknown as TaskReplies['ends'];
     const ids = cluster.callAll(range(5));
     cluster.run(delayMs);
     cluster.switchTo(second);

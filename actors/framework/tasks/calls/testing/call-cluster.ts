@@ -11,6 +11,7 @@ import {
   WORKER_LABEL,
   type WorkerOrder,
 } from '#protocol/tasks/calls/worker-messages.ts';
+import { MemoryHistory } from '../../history/memory-store.ts';
 
 type Result = Partial<Omit<CallResult, 'sequence'>>;
 
@@ -105,11 +106,16 @@ export class FakeWorker {
 export class CallCluster extends SmallCluster {
   leader: RunningMaster;
   readonly host: FakeAgent;
+  private readonly options: Parameters<SmallCluster['master']>[1];
   private readonly workers = new Map<string, FakeWorker>();
 
   constructor(options: Parameters<SmallCluster['master']>[1] = {}) {
     super();
-    this.leader = this.master('m1', options);
+    this.options = {
+      history: new MemoryHistory((run) => this.world.clock.after(0, run)),
+      ...options,
+    };
+    this.leader = this.master('m1', this.options);
     this.lead(this.leader);
     this.host = this.addHost('a1');
   }
@@ -151,9 +157,15 @@ export class CallCluster extends SmallCluster {
     return answer.taskId as string;
   }
 
+  /** The successor starts on the disk of the killed leader, and so has the archived calls. */
   changeLeader(): void {
-    this.leader = this.failOver(this.leader);
-    this.run(2000);
+    this.run(500);
+    this.leader.kill();
+    this.expireSessions(this.leader);
+    this.leader = this.master(`${this.leader.id}x`, this.options);
+    this.lead(this.leader);
+    this.follow(this.leader);
+    this.run(3000);
   }
 
   listCallStates(taskIds: readonly string[]): string[] {
