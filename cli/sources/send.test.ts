@@ -1,7 +1,7 @@
 /** The commands that send a source. */
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { FakeCluster, taskView } from '../testing/fake-cluster.ts';
+import { FakeCluster, FakeTask, taskView } from '../testing/fake-cluster.ts';
 import { createDirectory, FakeSourceStore } from '../testing/fake-sources.ts';
 
 type Fields = Record<string, unknown>;
@@ -30,6 +30,14 @@ test('submit names the snapshot instead of a directory of this host', async () =
   expect(request).toMatchObject({ cwd: 'app', install: { command: 'npm ci', inputs: ['app'] } });
   expect(request).not.toHaveProperty('cwdMarker');
   expect(store.read(request!.source)).toEqual({ 'app/main.js': 'hello' });
+});
+
+test('a task that fails learns of an ignored file in its command', async () => {
+  new FakeTask(cluster, taskView({ taskId: 't1', state: 'TASK_FAILED', exitCode: 1 }));
+  const directory = createDirectory({ '.gitignore': 'dist', 'dist/app.js': '', 'input.txt': '' });
+  const words = ['--source', directory, '--', 'node', 'dist/app.js', 'input.txt'];
+  const { stderr } = await cluster.run('submit', ...words);
+  expect(stderr).toMatch(/\nmesozoo: dist\/app.js is ignored here, so it was not sent.*\n$/);
 });
 
 test.each([

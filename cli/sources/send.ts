@@ -1,6 +1,9 @@
 /** Sends the directories that a command's requests name, and tells the user about it. */
-import { relative } from 'node:path';
+import { lstatSync } from 'node:fs';
+import { isAbsolute, join, relative } from 'node:path';
 import { formatList, pluralize } from '#protocol/core/format.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import { tryRead } from '#runtime/basics/try-read.ts';
 import type { Context } from '../core/context.ts';
 import { keepControls, sanitize } from '../format/sanitize.ts';
 import { getSourceDirectory, type SourceFields } from './fields.ts';
@@ -53,6 +56,20 @@ export function printFiles(context: Context, snapshots: readonly Snapshot[]): vo
     });
     context.print(`${snapshots.length > 1 ? `${sanitize(root)}:\n` : ''}${lines.join('')}`);
   }
+}
+
+/** Returns a file that the command names, and that exists here but is not in the snapshot. */
+export function findIgnoredArgument(
+  { root, items }: Snapshot,
+  { argv, command = '', cwd = '' }: Partial<SubmitInput>,
+): string | undefined {
+  const sent = new Set(items.map(({ path }) => path));
+  return (argv ?? command.split(/[\s;&|<>]+/)).find((word) => {
+    const path = join(cwd, word);
+    // An install provides these two directories.
+    if (isAbsolute(word) || /^\.\.\/|(^|\/)(node_modules|\.venv)\//.test(path)) return false;
+    return !sent.has(path) && tryRead(() => lstatSync(join(root, path)).isFile());
+  });
 }
 
 async function send(context: Context, directory: string, dryRun: boolean): Promise<Snapshot> {

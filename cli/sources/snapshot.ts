@@ -61,8 +61,10 @@ const SLICE_MS = 20;
 /** Rejects with FileChangedError, BAD_ARGUMENT, PAYLOAD_TOO_LARGE or the file system's error. */
 export async function takeSnapshot(directory: string, options: SnapshotOptions): Promise<Snapshot> {
   const { env, signal, distrusted, onProgress } = options;
-  if (!statSync(directory, { throwIfNoEntry: false })?.isDirectory())
-    throw new MesozooError('BAD_ARGUMENT', 'there is no such directory');
+  const found = statSync(directory, { throwIfNoEntry: false });
+  if (found === undefined) throw new MesozooError('BAD_ARGUMENT', 'there is no such directory');
+  if (!found.isDirectory())
+    throw new MesozooError('BAD_ARGUMENT', 'this is a file: name its directory');
   const root = realpathSync(directory);
   const cache = new HashCache(root, env);
   const { paths, withheld } = await listSource(root, env);

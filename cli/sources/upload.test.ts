@@ -155,7 +155,7 @@ test('refuses a large directory before it reads or sends anything, and names the
 test('refuses what it cannot send whole', async () => {
   const directory = createDirectory({ '.env': '' });
   await expect(upload(directory)).rejects.toThrow('has no files, or all are ignored');
-  await expect(upload(join(directory, '.env'))).rejects.toThrow('there is no such directory');
+  await expect(upload(join(directory, '.env'))).rejects.toThrow('this is a file');
   writeFileSync(Buffer.from(`${directory}/caf\xe9`, 'latin1'), '');
   await expect(upload(directory)).rejects.toThrow('the name caf\ufffd is not UTF-8');
   rmSync(Buffer.from(`${directory}/caf\xe9`, 'latin1'));

@@ -29,6 +29,9 @@ const FIXED_TYPES: Readonly<Record<string, string>> = {
   reason: 'str',
   request: 'dict[str, Any]',
   resources: 'dict[str, Any]',
+  // Any JSON.
+  result: 'Any',
+  progress: 'Any',
 };
 const CLASS_NAMES: Readonly<Record<string, string>> = { ArrayView: 'ArrayCounts' };
 /** TypeScript has one type of number. These fields can have fractions. */

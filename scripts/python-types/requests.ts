@@ -9,7 +9,7 @@ type Schema = z.core.JSONSchema.JSONSchema;
 /** An executor sets these fields itself, and takes all others. */
 const EXECUTOR_FIELDS = [
   ...['name', 'command', 'argv', 'array', 'gang', 'held'],
-  ...['keepsReport', 'idempotencyKey', 'stdin', 'terminal'],
+  ...['keepsReport', 'idempotencyKey', 'stdin', 'terminal', 'function', 'input'],
 ];
 /** The names of a list's items, by the list's field. The default is that field's name and `Item`. */
 const ITEM_NAMES: Readonly<Record<string, string>> = {
@@ -80,8 +80,13 @@ function formatType(module: PythonModule, schema: Schema, field: string, name: s
   const choices = schema.enum ?? (schema.const === undefined ? undefined : [schema.const]);
   if (field === 'states' && choices) return 'State';
   if (choices) return formatLiteral(choices);
-  if (schema.anyOf)
-    return formatUnion(schema.anyOf.map((one) => formatType(module, one, field, name)));
+  if (schema.anyOf) {
+    // Several objects are told apart by their first keys, as in `SourceOfTask`.
+    const isAmbiguous = schema.anyOf.filter(({ properties }) => properties).length > 1;
+    const getName = ({ required = [] }: Schema) =>
+      isAmbiguous && required[0] ? name + toClassName(required[0]) : name;
+    return formatUnion(schema.anyOf.map((one) => formatType(module, one, field, getName(one))));
+  }
   if (Array.isArray(schema.type))
     return formatUnion(
       schema.type.map((type) => formatType(module, { ...schema, type }, field, name)),
@@ -89,6 +94,8 @@ function formatType(module: PythonModule, schema: Schema, field: string, name: s
   switch (schema.type) {
     case 'string':
       return /^(taskId|dependsOn|array)$/.test(field) ? 'str | int' : 'Text';
+    case undefined:
+      return 'object';
     case 'boolean':
       return 'bool';
     case 'integer':

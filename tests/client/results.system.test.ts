@@ -9,6 +9,7 @@ import {
 import * as nats from 'nats';
 import { afterAll, expect, test } from 'vitest';
 import { type Client, connect, isFinal, type TaskEvent } from '#cli/client.ts';
+import { createDirectory } from '#cli/testing/fake-sources.ts';
 import type { TestCluster } from '../cluster/harness.ts';
 import { useSharedCluster } from '../cluster/shared-cluster.ts';
 
@@ -96,3 +97,15 @@ test('waitAll returns more reports than one reply holds, and marks those that ar
   };
   expect(await client.waitAll(tasks)).toMatchObject(tasks.map(() => expected));
 }, 120_000);
+
+test('a task starts in a copy of a local directory, and can pass its source on', async () => {
+  const directory = createDirectory({ 'hello.txt': 'hello' });
+  const request = { name: 'sent', command: 'cat hello.txt' };
+  const first = await client.submit({ ...request, source: directory }, { here: true });
+  const uploaded = await client.upload(directory);
+  expect(uploaded).toMatchObject({ files: 1, bytes: 5, sentBytes: 0 });
+  const byId = await client.submit({ ...request, source: uploaded.id });
+  const byTask = await client.submit({ ...request, sourceOf: { task: first.taskId } });
+  for (const task of await client.waitAll([first, byId, byTask]))
+    expect(await client.output(task)).toBe('hello');
+});

@@ -456,7 +456,7 @@ const table = {
       'tests/operations/rotation/rotation.w',
     ],
     explainMissing: explainMissingPython,
-    download: ['nats-py, msgpack and cloudpickle from PyPI', ensurePythonModule],
+    download: ['nats-py, msgpack, cloudpickle and pathspec from PyPI', ensurePythonModule],
   },
   Jupyter: {
     suites: ['tests/python/', 'tests/hosts/lab/python/', 'tests/architecture/languages.'],

@@ -39,7 +39,7 @@ async function python(args: string[], variables: object = {}, cwd = source): Pro
   return output;
 }
 
-const suites = ['cluster', 'client', 'files', 'executor', 'pool', 'jupyter'];
+const suites = ['cluster', 'client', 'files', 'sources', 'executor', 'pool', 'jupyter'];
 it.each(suites)('the tests of the %s pass', async (name) => {
   const variables = { OTHER_PYTHON: findPython310() };
   const output = await python(['-m', 'unittest', `tests.test_${name}`], variables);

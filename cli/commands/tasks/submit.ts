@@ -13,7 +13,8 @@ import type { Context } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
 import { printResult } from '../../core/print-result.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
-import { printFiles, sendSources, toListing } from '../../sources/send.ts';
+import { sanitize } from '../../format/sanitize.ts';
+import { findIgnoredArgument, printFiles, sendSources, toListing } from '../../sources/send.ts';
 import type { Snapshot } from '../../sources/snapshot.ts';
 import { type ArrayOptions, extractArray } from '../../tasks/arrays/arguments.ts';
 import { waitForArray } from '../../tasks/arrays/run.ts';
@@ -200,6 +201,11 @@ async function submitAndFollow(
   // alone. Open MPI 5 then exits with this code, and prints nothing that would explain it.
   if (task.exitCode === OPEN_MPI_GUARD_EXIT_CODE && needsMpiGuard(described))
     context.report(`mesozoo: if MPI_Init has failed, ${MPI_ADVICE}`);
+  const ignored = task.exitCode && snapshots[0] && findIgnoredArgument(snapshots[0], described);
+  if (ignored)
+    context.report(
+      `mesozoo: ${sanitize(ignored)} is ignored here, so it was not sent with --source`,
+    );
   const hasResults = (await results?.fetch(task)) ?? true;
   return taskToExitCode(task) || (hasResults ? exitCodes.ok : exitCodes.failed);
 }

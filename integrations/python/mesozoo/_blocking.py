@@ -149,6 +149,7 @@ class Client:
         self.close()
 
     submit = _block(Cluster.submit)
+    upload = _block(Cluster.upload)
     wait = _block(Cluster.wait)
     results = _block(Cluster.results)
     get = _block(Cluster.get)

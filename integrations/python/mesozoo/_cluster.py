@@ -21,7 +21,7 @@ from ._environment import TRACE_HEADERS, Marker, inherit_environment, resolve_di
 from ._errors import MesozooError, is_transient, refuse_argument
 from ._files import TaskFiles, decode_data
 from ._types.replies import End, Result, Task
-from ._types.requests import Filter, Request, Text
+from ._types.requests import Filter, Install, Request, Text
 from ._values import Duration, TaskReference, from_keywords, to_seconds
 from ._waits import WaitReporter, explain_wait, has_ended
 
@@ -32,6 +32,7 @@ LONG_POLL_SECONDS = 3
 TASKS_PER_WAIT = 1000
 _PAUSE_SECONDS = 0.2
 _FOLLOW_PAUSE_SECONDS = 0.25
+_SOURCE_ID = re.compile("[0-9a-f]{64}")
 
 
 class NewAttempt(str):
@@ -59,6 +60,7 @@ class Cluster(Requester):
     ) -> str:
         """Returns the task id. With `here`, the task runs in this directory and environment.
 
+        With `source`, it runs in a copy of that local directory instead, on any host.
         `trace` has `traceparent` and perhaps `tracestate`, as a W3C propagator injects them.
         """
         record_submission()
@@ -90,14 +92,19 @@ class Cluster(Requester):
         retry_seconds: float | None = None,
     ) -> dict[str, Any]:
         """Sends the task as the request, or as the field `task` of the `envelope`."""
-        if here or "cwd" in task:
+        if "source" in task:
+            task = {**task, "source": await self.upload(task["source"])}
+        # Such a task starts in its copy, and `cwd` is relative to that.
+        has_source = "source" in task or "sourceOf" in task
+        if (here or "cwd" in task) and not has_source:
             task = {**task, "cwd": resolve_directory(task.get("cwd", ""))}
         marker = None
         if here:
             user = await self.request("user.get", {}, idempotent=True, retry_seconds=retry_seconds)
-            marker = Marker(task["cwd"])
             task = inherit_environment(task, bool(headers), user.get("account"))
-            task["cwdMarker"] = marker.name
+            if not has_source:
+                marker = Marker(task["cwd"])
+                task["cwdMarker"] = marker.name
         request = task if envelope is None else {**envelope, "task": task}
         # A host may have yet to look for the marker, and its agent then removes it. That is also
         # possible if the outcome is unknown, because the task may exist.
@@ -114,6 +121,15 @@ class Cluster(Requester):
         finally:
             if marker and not keeps_marker:
                 marker.remove()
+
+    async def upload(self, directory: Text) -> str:
+        """Sends what the cluster lacks of a directory, and returns an id to use as `source`."""
+        # Its imports would slow down every program that sends no directory.
+        from ._sources.upload import upload_directory
+
+        if not (path := os.fspath(directory)):
+            raise refuse_argument("source", 'it is empty; the current directory is "."')
+        return path if _SOURCE_ID.fullmatch(path) else await upload_directory(self, path)
 
     async def wait(
         self, *tasks: TaskReference, timeout_seconds: Duration | None = None
@@ -417,15 +433,26 @@ class Cluster(Requester):
         """Lets a held task start."""
         await self.request("task.release", {"taskId": task_id})
 
-    async def retry(self, /, task_id: TaskReference, **changes: object) -> str:
+    async def retry(
+        self,
+        /,
+        task_id: TaskReference,
+        *,
+        source: Text | None = None,
+        install: str | Install | None = None,
+        **changes: object,
+    ) -> str:
         """Reruns an ended task, or an array's unsuccessful elements. Returns the new task's id.
 
-        `changes` are those of `mz.task.change`, for example `resources={"mem": 500}`.
+        `changes` are those of `mz.task.change`, for example `resources={"mem": 500}`. With
+        `source`, the new task runs in a copy of that directory.
         """
         request = {
             "taskId": task_id,
             "idempotencyKey": _create_key(),
             "changes": from_keywords(changes) or None,
+            "source": None if source is None else await self.upload(source),
+            "install": install,
         }
         return str((await self.request("task.retry", request, idempotent=True))["taskId"])
 

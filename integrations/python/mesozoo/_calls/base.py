@@ -7,6 +7,7 @@ import time
 import weakref
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from dataclasses import replace
 from functools import cached_property
 from types import TracebackType
 from typing import Any, NoReturn, Protocol, Unpack
@@ -105,7 +106,7 @@ class BaseExecutor[Tracking: Closable](concurrent.futures.Executor):
         fields["retry"] = _merge(fields.get("retry", {}), attempts, "retry.")
         self._template = Template(
             fields=_merge(fields, to_json({"queue": role}), ""),
-            here=here,
+            here=here and not fields.keys() & {"source", "sourceOf"},
             python=None if python is None else os.path.expanduser(python),
             scratch=None if scratch is None else _require_directory(scratch),
             initializer=initializer,
@@ -129,6 +130,10 @@ class BaseExecutor[Tracking: Closable](concurrent.futures.Executor):
 
     @cached_property
     def _tracker(self) -> Tracking:
+        # All calls get the same snapshot, whenever their tasks start.
+        if "source" in (fields := self._template.fields):
+            fields = {**fields, "source": self._client.upload(fields["source"])}
+            self._template = replace(self._template, fields=fields)
         tracker, is_own_client = self._create_tracker(), self._given_client is None
         self._close = weakref.finalize(self, _close, tracker, self._client, is_own_client)
         self._close.atexit = False

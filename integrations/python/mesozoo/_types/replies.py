@@ -58,17 +58,25 @@ class Rank(TypedDict, total=False):
     used: Used
 
 
+class ErrorEntry(TypedDict, total=False):
+    message: Required[str]
+    name: Required[str]
+    stack: str
+
+
 class Attempt(TypedDict, total=False):
     agentId: Required[str]
     attemptId: Required[str]
     checkMessage: str
     checkTimedOut: bool
     endedAtMs: int
+    error: ErrorEntry
     exitCode: int
     healthy: bool
     hostname: Required[str]
     machineName: str
     nodeName: str
+    progress: Any
     promotedAtMs: int
     ranks: list[Rank]
     ready: bool
@@ -77,6 +85,7 @@ class Attempt(TypedDict, total=False):
     reportTruncated: bool
     requeue: Requeue
     resources: Required[dict[str, Any]]
+    result: Any
     revocable: bool
     signal: str
     stagedAtMs: Required[int]
@@ -85,6 +94,7 @@ class Attempt(TypedDict, total=False):
     suspendedMs: int
     suspensions: list[list[int]]
     used: Used
+    worker: str
 
 
 class HistoryEntry(TypedDict, total=False):
@@ -146,17 +156,19 @@ class Result(TypedDict, total=False):
     array: ArrayCounts
     attempts: Required[int]
     endedAtMs: int
+    error: ErrorEntry
     exitCode: int
     labels: dict[str, str]
     memoryKill: str
     message: str
     name: Required[str]
     number: Required[int]
-    omitted: list[Literal["labels", "report"]]
+    omitted: list[Literal["error", "labels", "report", "result"]]
     reason: str
     report: str
     reportAltered: bool
     reportTruncated: bool
+    result: Any
     signal: str
     state: Required[State]
     taskId: Required[str]
@@ -166,6 +178,7 @@ class End(TypedDict, total=False):
     agentId: str
     atMs: Required[int]
     attemptId: str
+    error: ErrorEntry
     exitCode: int
     healthy: bool
     killedAfterSeconds: float
@@ -174,13 +187,14 @@ class End(TypedDict, total=False):
     message: str
     name: Required[str]
     number: int
-    omitted: list[Literal["labels", "report"]]
+    omitted: list[Literal["error", "labels", "report", "result"]]
     position: Required[str]
     ready: bool
     reason: str
     report: str
     reportAltered: bool
     reportTruncated: bool
+    result: Any
     revocable: bool
     signal: str
     state: Required[State]

@@ -107,6 +107,19 @@ class ReadinessCheck(TypedDict, total=False):
     consecutiveFailures: int | None
 
 
+class Install(TypedDict, total=False):
+    command: Required[Text]
+    inputs: Sequence[Text] | None
+
+
+class SourceOfService(TypedDict, total=False):
+    service: Required[Text]
+
+
+class SourceOfTask(TypedDict, total=False):
+    task: Required[Text]
+
+
 class NamedSecret(TypedDict, total=False):
     name: Required[Text]
     env: Text | None
@@ -179,11 +192,18 @@ class Gang(TypedDict, total=False):
     mpi: bool | None
 
 
+class Throttle(TypedDict, total=False):
+    key: Required[Text]
+    atOnce: int | None
+    perSecond: float | None
+
+
 class Retry(TypedDict, total=False):
     attempts: int | None
     delaySeconds: float | timedelta | None
     backoffFactor: float | None
     maxDelaySeconds: float | timedelta | None
+    jitter: float | None
     nonRetryableExitCodes: Sequence[int] | None
 
 
@@ -216,6 +236,12 @@ class Settings(TypedDict, total=False):
     readiness_check: ReadinessCheck | None
     killGraceSeconds: float | timedelta | None
     kill_grace_seconds: float | timedelta | None
+    source: Text | None
+    install: Text | Install | None
+    sourceOf: SourceOfService | SourceOfTask | None
+    source_of: SourceOfService | SourceOfTask | None
+    inheritsRetry: Literal[True] | None
+    inherits_retry: Literal[True] | None
     sealedEnv: Mapping[str, Text | None] | None
     sealed_env: Mapping[str, Text | None] | None
     secrets: Mapping[str, Text | None] | None
@@ -248,6 +274,7 @@ class Settings(TypedDict, total=False):
     constraints: Sequence[Constraint | Text] | None
     placement: Literal["pack", "spread"] | None
     notify: Text | None
+    throttle: Throttle | None
     retry: Retry | None
 
 
@@ -261,6 +288,8 @@ class Request(Settings, total=False):
     keeps_report: bool | None
     stdin: Literal["stream"] | None
     terminal: Terminal | None
+    function: Text | None
+    input: object | None
     held: bool | None
     array: Array | None
     gang: Gang | None

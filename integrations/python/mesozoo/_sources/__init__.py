@@ -1,0 +1,1 @@
+"""Sends a local directory as a source, by the rules of cli/sources/."""
