@@ -5,6 +5,7 @@
  * Calls have no record each, but are in *blocks*, whose content a store does not know.
  */
 import type { NumberRanges } from '#protocol/tasks/in-use.ts';
+import type { TaskKind } from '#protocol/tasks/task-search.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { SaveCallback } from './actor.ts';
 
@@ -50,7 +51,10 @@ export interface TaskRecord extends KeyRecord, ListPosition {
 export type Columns = Omit<
   TaskRecord,
   'epoch' | 'serial' | 'digest' | 'keyUntilMs' | 'body' | 'isCompacted'
->;
+> & {
+  /** Set for a call: the name of its function, without the owner. */
+  readonly function?: string | undefined;
+};
 
 export type HistoryRecord = KeyRecord | TaskRecord;
 
@@ -90,6 +94,9 @@ export interface ArchivedEnd extends Pick<TaskRecord, 'id' | 'owner'> {
 
 /** The filters of `mz.task.list`. */
 export interface HistoryQuery {
+  /** A store ignores these two, and lists only commands. */
+  readonly kind?: TaskKind | undefined;
+  readonly function?: string | undefined;
   readonly states?: readonly TaskState[] | undefined;
   readonly name?: string | undefined;
   readonly queue?: string | undefined;
@@ -112,7 +119,9 @@ export interface HistoryQuery {
 }
 
 /** What every match of a search has. A store may ignore any of it. */
-export interface SearchHints extends Pick<HistoryQuery, 'states' | 'owners' | 'sinceMs'> {
+export interface SearchHints extends Pick<HistoryQuery, 'states' | 'owners' | 'sinceMs' | 'kind'> {
+  readonly functions?: readonly string[] | undefined;
+  readonly numbers?: { readonly first: number; readonly last: number } | undefined;
   /** The task ended before this time. */
   readonly beforeMs?: number | undefined;
   /** The task's number, the beginning of its id with or without `key-`, or a part of its name in any case, with `*` and `?` as wildcards. */

@@ -13,7 +13,7 @@ export const searchQuery = z
   .string()
   .max(limits.searchCharacters)
   .describe(
-    'Terms that must all match: `state:failed,waiting` `role:team` (includes subroles) `owner:me` `agent:NAME` (or its id) `since:2h` `before:30d` `name:NAME` `id:ID` (or `13`, `8_17`, `1-500`), where a comma means "or". Any other term matches part of the name, a task number, an id or its beginning, elements that have been created (`8_17`, `sweep_[1-5]`) or an instance (`web[0]`)',
+    'Terms that must all match: `state:failed,waiting` `role:team` (includes subroles) `owner:me` `agent:NAME` (or its id) `since:2h` `before:30d` `name:NAME` `kind:command` (or `call`) `function:NAME` `id:ID` (or `13`, `8_17`, `1-500`), where a comma means "or". Any other term matches part of the name, a task number, an id or its beginning, elements that have been created (`8_17`, `sweep_[1-5]`) or an instance (`web[0]`)',
   );
 
 export const searchSorts = ['age', 'name', 'state', 'role', 'owner', 'ended'] as const;
@@ -121,6 +121,8 @@ export interface SearchReply {
    * neither listed nor counted; `before:` reaches them.
    */
   readonly omittedBeforeMs?: number | undefined;
+  /** The same for archived calls, except that some of those before it may be included. */
+  readonly callsOmittedBeforeMs?: number | undefined;
   /** Reasons why ended tasks may be missing. */
   readonly warnings?: readonly string[];
 }
@@ -168,7 +170,17 @@ const FIELDS_MAX = 200;
 
 const namePattern = z.string().min(1).max(128);
 
+export const taskKinds = ['command', 'call'] as const;
+export type TaskKind = (typeof taskKinds)[number];
+
 export const taskFilter = {
+  kind: z
+    .enum(taskKinds)
+    .optional()
+    .describe('Only calls of functions, or only the other tasks, however many calls there are'),
+  function: namePattern
+    .optional()
+    .describe('Only calls of a function with this name, of any owner'),
   states: z
     .array(z.enum(taskStates))
     .optional()

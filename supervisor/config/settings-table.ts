@@ -123,6 +123,14 @@ export const settingsTable = {
     schema: integerOption(1, 31_536_000, 'agentRemoveSeconds').optional(),
     childVariable: 'MESOZOO_AGENT_REMOVE_SECONDS',
   },
+  callHistoryMib: {
+    section: 'host',
+    argument: 'n',
+    help: "size of the ended calls that each of this host's masters keeps; beyond it, new calls are refused (default: 1024)",
+    schema: integerOption(1, 1_048_576, 'callHistoryMib').optional(),
+    since: '1.6',
+    childVariable: 'MESOZOO_CALL_HISTORY_MIB',
+  },
   warningSecondsMax: {
     section: 'host',
     argument: 'n',

@@ -415,6 +415,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.health.tick();
     this.taskStore.archived?.tick();
     this.taskStore.archivedCalls?.tick();
+    this.taskStore.listIndexes.call.tick();
   }
 
   onTaskLaunched(task: Task): void {

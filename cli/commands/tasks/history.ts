@@ -32,20 +32,35 @@ export function defineHistory(command: Command, deps: CommandDeps): void {
 }
 
 function formatHistory(view: HistoryView): string {
-  const { keptMs, retryMs, bytesMax, tasksInTree, copies } = view;
+  const { keptMs, retryMs, bytesMax, tasksInTree, copies, calls } = view;
+  const hasCalls = Boolean(calls?.inTree) || copies.some((copy) => copy.calls);
+  type Copy = HistoryView['copies'][number];
+  const callColumns = [
+    { title: 'CALLS', align: 'right', value: (copy: Copy) => copy.calls ?? 0 },
+    {
+      title: 'SIZE OF CALLS',
+      align: 'right',
+      value: (copy: Copy) => formatMebibytes((copy.callBytes ?? 0) / MIB),
+    },
+  ] as const;
   const rows = formatTable(
     [
       { title: 'MASTER', value: (copy) => copy.masterId },
       { title: 'TASKS', align: 'right', value: (copy) => copy.tasks },
       { title: 'SIZE', align: 'right', value: (copy) => formatMebibytes(copy.bytes / MIB) },
+      ...(hasCalls ? callColumns : []),
       { title: 'MISSING', align: 'right', value: (copy) => copy.missing },
     ],
     copies,
   );
   // Masters exchange the status of their copies only once a copy has records.
-  const isEmpty = copies.every(({ tasks, missing }) => tasks + missing === 0);
+  const isEmpty = copies.every(({ tasks, calls = 0, missing }) => tasks + calls + missing === 0);
   const others = isEmpty
     ? '; there are no others.\n'
     : `; the others are on the masters' disks:\n\n${rows}`;
-  return `Ended tasks are kept for ${formatDuration(keptMs)}, up to ${formatMebibytes(bytesMax / MIB)}; mesozoo ps --all lists them.\nThey can be retried for ${formatDuration(retryMs)}. The latest ${tasksInTree} are in the znode tree${others}`;
+  const ofCalls =
+    calls && hasCalls
+      ? `Ended calls are kept for at most ${formatDuration(calls.keptMs)}, in ${formatMebibytes(calls.bytesMax / MIB)} of their own; when that is full, new calls are refused.\n`
+      : '';
+  return `${ofCalls}Ended tasks are kept for ${formatDuration(keptMs)}, up to ${formatMebibytes(bytesMax / MIB)}; mesozoo ps --all lists them.\nThey can be retried for ${formatDuration(retryMs)}. The latest ${tasksInTree + (calls?.inTree ?? 0)} are in the znode tree${others}`;
 }

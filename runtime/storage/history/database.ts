@@ -94,6 +94,15 @@ export class HistoryDatabase {
     return this.tables.calls.list(afterSlot, limit);
   }
 
+  /** Returns the next ids that begin with `key-`, ascending. */
+  listKeyIds(after: string, limit: number): string[] {
+    const range = "id > ?1 AND id < 'key.'";
+    const select = `SELECT id FROM tasks INDEXED BY tasks_by_id WHERE array = '' AND ${range}
+      UNION ALL SELECT id FROM compacted INDEXED BY compacted_by_id WHERE array = '' AND ${range}
+      UNION ALL SELECT id FROM keys WHERE ${range} ORDER BY id LIMIT ?2`;
+    return this.connection.rows<ListPosition>(select, after, limit).map(({ id }) => id);
+  }
+
   /** Verifies the next records after a cursor, which is empty at first. */
   scrub(after: string): ScrubStep {
     return this.connection.transact(() => this.tables.scrub(after));

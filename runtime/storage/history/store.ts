@@ -30,6 +30,7 @@ import {
   HistoryDatabase,
   toDatabaseFailure,
 } from './database.ts';
+import { KeyFilter } from './key-filter.ts';
 import { Scrubber } from './scrubber.ts';
 import type { WriteRequest, WriteResult } from './writer.ts';
 
@@ -55,6 +56,9 @@ export class SqliteHistory implements HistoryStore {
   private writerTerminated: Promise<unknown> | undefined;
   private readonly log: Pick<Logger, 'error'>;
   private readonly scrubber = new Scrubber((after) => this.scrub(after));
+  private readonly keyFilter = new KeyFilter(
+    (after, limit) => this.read((database) => database.listKeyIds(after, limit)) ?? [],
+  );
   private readonly damaged = new Set<string>();
   private hasDamagedIndex = false;
   private hasFailed = false;
@@ -84,7 +88,8 @@ export class SqliteHistory implements HistoryStore {
   }
 
   get(id: string): HistoryRecord | undefined {
-    return this.read((database) => database.get(id));
+    const isAbsent = !this.damaged.has(id) && !this.keyFilter.mayHave(id);
+    return isAbsent ? undefined : this.read((database) => database.get(id));
   }
 
   getBlock(id: string): BlockRecord | undefined {
@@ -153,7 +158,10 @@ export class SqliteHistory implements HistoryStore {
       workerData: this.file,
       execArgv: [],
     }).on('message', (result: WriteResult) => this.result(result));
-    this.pendingCallbacks.push(saved);
+    this.pendingCallbacks.push((failure) => {
+      for (const { id } of change.records) this.keyFilter.add(id);
+      saved(failure);
+    });
     this.writer.postMessage({
       change,
       rebuildsIndexes: this.hasDamagedIndex,

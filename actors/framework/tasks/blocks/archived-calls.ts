@@ -11,7 +11,7 @@ import { toFingerprint, toIdPrefix } from './key-table.ts';
 import { findRank, listNumbers } from './number-set.ts';
 
 /** Each takes up to a megabyte or two. */
-export const CACHED_BLOCKS = 32;
+const CACHED_BLOCKS = 32;
 
 export interface CallEnd {
   readonly number: number;
@@ -72,6 +72,11 @@ export class ArchivedCalls {
   /** The block must have the number. Returns undefined if it has just been deleted. */
   read(block: Block, number: number): Call | undefined {
     return this.open(block)?.restore(findRank(block.numbers, number));
+  }
+
+  /** Whether the block still exists, and the call was not archived again after it. */
+  isLatest(block: Block, number: number): boolean {
+    return this.index.findByNumber(number)[0] === block;
   }
 
   listByFingerprint(block: Block, fingerprint: number): Call[] {

@@ -132,10 +132,6 @@ export class BlockIndex {
     return this.byHandle.get(handle)!;
   }
 
-  has({ handle }: Block): boolean {
-    return this.byHandle.has(handle);
-  }
-
   /** Returns all blocks, in the order of their arrival. */
   listAll(): Block[] {
     return [...this.byId.values()];

@@ -4,12 +4,15 @@
  * addressing, in shards, so that growing it never takes long.
  */
 
+import type { Span } from './number-set.ts';
+
 /** The first five bytes of the hash in an id. The first selects the shard. */
 export const FINGERPRINT_BYTES = 5;
 const FINGERPRINT_DIGITS = 2 * FINGERPRINT_BYTES;
 const SHARDS = 256;
 const SHARD_SPAN = 2 ** 32;
 const LOAD_MAX = 0.8;
+const EXAMINED_MAX = 20_000;
 const KEY_ID = /^key-[0-9a-f]{16}$/;
 
 export interface KeyEntry {
@@ -61,34 +64,34 @@ export class KeyTable {
   }
 
   /**
-   * Returns the lowest accepted entries from `from` to `to`, ascending: about `count`, or fewer at
-   * the end of a shard. `last` is the fingerprint up to which they are complete.
+   * Returns the lowest accepted entries of the span, ascending: about `count`, or fewer if it has
+   * examined many. `last` is the fingerprint up to which they are complete.
    */
   list(
-    { first: from, last: to }: { readonly first: number; readonly last: number },
+    span: Span,
     count: number,
     accepts: (handle: number) => boolean,
   ): { readonly entries: KeyEntry[]; readonly last: number } {
-    let shard = Math.floor(from / SHARD_SPAN);
-    while (this.counts[shard] === 0 && (shard + 1) * SHARD_SPAN <= to) shard += 1;
-    const slots = this.shards[shard]!;
-    const base = shard * SHARD_SPAN;
-    let last = Math.min(to, base + SHARD_SPAN - 1);
+    let { last } = span;
     let entries: KeyEntry[] = [];
     const trim = () => {
       entries.sort((a, b) => a.fingerprint - b.fingerprint);
       if (entries.length > count) last = entries[count - 1]!.fingerprint;
       entries = entries.filter(({ fingerprint }) => fingerprint <= last);
     };
-    for (let at = 0; at < slots.length; at += 2) {
-      const [fingerprint, handle] = [base + slots[at]!, slots[at + 1]!];
-      if (handle === 0 || fingerprint < from || fingerprint > last) continue;
-      if (
-        this.exists(handle) &&
-        accepts(handle) &&
-        entries.push({ fingerprint, handle }) > 4 * count
-      )
-        trim();
+    let examined = 0;
+    for (let shard = Math.floor(span.first / SHARD_SPAN); shard * SHARD_SPAN <= last; shard++) {
+      const slots = this.shards[shard]!;
+      const base = shard * SHARD_SPAN;
+      for (let at = 0; at < slots.length; at += 2) {
+        const fingerprint = base + slots[at]!;
+        const handle = slots[at + 1]!;
+        if (handle === 0 || fingerprint < span.first || fingerprint > last) continue;
+        if (this.exists(handle) && accepts(handle)) entries.push({ fingerprint, handle });
+        if (entries.length > 4 * count) trim();
+      }
+      examined += this.counts[shard]!;
+      if (examined >= EXAMINED_MAX) last = Math.min(last, base + SHARD_SPAN - 1);
     }
     trim();
     return { entries, last };

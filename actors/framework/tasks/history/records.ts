@@ -24,7 +24,8 @@ export function toHistoryRecord(
   const key = task.request.idempotencyKey;
   const node = cipher.encrypt({ ...toTaskNode(task), payload });
   const body: TaskStateNode = { ...toStateNode(task), task: node };
-  return Object.assign(toColumns(task), {
+  const { function: _, ...columns } = toColumns(task);
+  return Object.assign(columns, {
     epoch,
     serial,
     digest: key === undefined ? '' : cipher.keyDigest(hashRequest(task)),

@@ -162,7 +162,7 @@ export class UseTracker {
    * task would get the same id, and the next leader would take it for that dependency.
    */
   requireUnusedKey(key: string | undefined, owner: string): void {
-    if (!isUserKey(key)) return;
+    if (!isUserKey(key) || this.referenceCounts.size === 0) return;
     const id = deriveTaskId(key!, owner);
     const earlier = this.taskStore.get(id) ? undefined : this.taskStore.find(id);
     if (earlier !== undefined && this.referenceCounts.has(earlier.order))

@@ -3,7 +3,7 @@
  * is one, otherwise from the name.
  */
 
-import { createHash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import type { Random } from '#actors/ports/actor.ts';
 import { toCanonicalJson } from '#actors/shared/canonical-json.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -16,14 +16,17 @@ import type { Task } from './task.ts';
 /** Matches a task's number or id, and an optional index of an element. */
 export const TASK_REFERENCE = /^(\d+|.+-[0-9a-f]{10}|key-[0-9a-f]{16})(?:_(\d+))?$/;
 
+let lastDerived: { readonly key?: string; readonly id?: string } = {};
+
 /**
  * Derives a task id from owner and key, deterministically on every leader. 64 bits suffice for the
  * retained tasks; a collision is reported as an idempotency conflict.
  */
 export function deriveTaskId(idempotencyKey: string, owner: string): TaskId {
   const key = owner === LOCAL_USER ? idempotencyKey : `${owner}\0${idempotencyKey}`;
-  const hash = createHash('sha256').update(key).digest('hex');
-  return `key-${hash.slice(0, 16)}` as TaskId;
+  // A submission asks for its id several times.
+  if (key !== lastDerived.key) lastDerived = { key, id: `key-${hash('sha256', key).slice(0, 16)}` };
+  return lastDerived.id as TaskId;
 }
 
 type Retried = Pick<Task, 'id' | 'order' | 'owner'>;

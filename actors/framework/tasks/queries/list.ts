@@ -8,12 +8,15 @@ import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { TaskReplies, taskRequests } from '#protocol/tasks/task-api.ts';
+import { type TaskKind, taskKinds } from '#protocol/tasks/task-search.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
+import { parseCallNumber } from '../model/calls.ts';
 import type { Task } from '../model/task.ts';
 import { toStoredId } from '../store/archived-tasks.ts';
-import { createMatcher, toColumns } from '../store/filter.ts';
+import { createMatcher, excludesKind, toColumns } from '../store/filter.ts';
 import type { TaskStore } from '../store/task-store.ts';
+import { examineCalls } from './list-calls.ts';
 
 type Filter = z.output<(typeof taskRequests)['list']>;
 
@@ -77,7 +80,8 @@ export function* listTasks(
     texts.push(text);
     // An explanation may scan all agents.
     if (explains) yield;
-    else if (filter.fields && task !== live && ++records % RECORDS_PER_STEP === 0) yield;
+    else if ((filter.fields || task.call) && task !== live && ++records % RECORDS_PER_STEP === 0)
+      yield;
   }
   return finish(tasks.length > 0 && more);
 }
@@ -89,10 +93,23 @@ export function* listTasks(
 export function* selectPage(taskStore: TaskStore, query: HistoryQuery): Steps<Match[]> {
   const compare = comparisons[query.order];
   const found: Match[] = [];
+  const kinds = taskKinds.filter((kind) => !excludesKind(query, kind));
   for (let { after } = query; ; yield) {
+    if (query.numbers === undefined || query.array)
+      for (const kind of kinds) yield* taskStore.listIndexes[kind].load(query.order);
     const rest = { ...query, after, limit: query.limit + 1 - found.length };
-    const ranges = [yield* examineLive(taskStore, rest), examineArchived(taskStore, rest)];
-    const [until] = ranges.flatMap((range) => range.until ?? []).sort(compare);
+    const ranges = kinds.map((kind) => examineLive(taskStore, rest, kind));
+    const findUntil = () => ranges.flatMap((range) => range.until ?? []).sort(compare)[0];
+    const { archivedCalls } = taskStore;
+    if (query.states?.some(isFinal) !== false) {
+      // A call may leave the memory while we read its block.
+      const live = new Set(ranges.flatMap(({ matches }) => matches.map(({ number }) => number)));
+      const isSeen = (number: number) => live.has(number) || !!taskStore.getByNumber(number);
+      if (kinds.includes('command')) ranges.push(examineArchived(taskStore, rest));
+      if (kinds.includes('call') && archivedCalls?.index.calls)
+        ranges.push(yield* examineCalls(archivedCalls, { ...rest, until: findUntil() }, isSeen));
+    }
+    const until = findUntil();
     const matches = ranges
       .flatMap((range) => range.matches)
       .filter((match) => until === undefined || compare(match, until) <= 0);
@@ -102,14 +119,14 @@ export function* selectPage(taskStore: TaskStore, query: HistoryQuery): Steps<Ma
   }
 }
 
-function* examineLive(taskStore: TaskStore, query: HistoryQuery): Steps<Examined> {
+function examineLive(taskStore: TaskStore, query: HistoryQuery, kind: TaskKind): Examined {
   const { numbers, array, limit } = query;
-  const isMatch = createMatcher(query);
+  const isMatch = createMatcher({ ...query, kind });
   if (numbers !== undefined && !array) {
     const tasks = [...new Set(numbers)].flatMap((number) => taskStore.getByNumber(number) ?? []);
     return { matches: tasks.map(toColumns).filter(isMatch) };
   }
-  const tasks = yield* taskStore.listIndex.list(query, LIVE_PER_STEP);
+  const tasks = taskStore.listIndexes[kind].list(query, LIVE_PER_STEP);
   const matches: Match[] = [];
   for (const task of tasks) {
     const columns = toColumns(task);
@@ -128,7 +145,7 @@ function isTooLate({ submittedAtMs }: Task, { untilMs }: HistoryQuery): boolean 
 /** Skips tasks that are being archived and are still in memory. */
 function examineArchived(taskStore: TaskStore, query: HistoryQuery): Examined {
   const history = taskStore.archived?.history;
-  if (history === undefined || query.states?.some(isFinal) === false) return { matches: [] };
+  if (history === undefined) return { matches: [] };
   // Arrays that reused a key have the same id, and only the number tells their elements apart.
   const array = query.array ? taskStore.findIfReadable(query.array as TaskId) : undefined;
   const stored = array ? { ...query, array: toStoredId(array).id, numbers: [array.order] } : query;
@@ -158,6 +175,9 @@ function resolveCursor(
     return { id: after, number: 0, position: 0, ...(task && toStoredId(task)) };
   }
   const last = taskStore.find(after as TaskId);
+  // A call may expire between two pages.
+  const number = last === undefined ? parseCallNumber(after) : undefined;
+  if (number !== undefined) return { id: after, number, position: 0 };
   if (last === undefined)
     throw new MesozooError(
       'NO_TASK',

@@ -152,7 +152,7 @@ function addsHold(caller: Caller, { array, chart, owner, heldBy, holdCause }: Ta
 export function* retryMatches(
   deps: RetryDeps,
   request: BulkRequest,
-  { matches, elements }: ScanResult,
+  { matches, elements, callsOmittedBeforeMs }: ScanResult,
   { states }: Query,
   respond: Respond,
 ): Steps<void> {
@@ -176,7 +176,7 @@ export function* retryMatches(
     if ((isWhole || ended.length > 0) && !forbidden.skips(row.owner, row.queue, ended.length || 1))
       selected.push(isWhole ? { row } : { row, ended });
   });
-  validateRetryCount(selected.length);
+  validateRetryCount(callsOmittedBeforeMs === undefined ? selected.length : Infinity);
   const targets: RetryTarget[] = [];
   for (const { row, ended } of selected.sort((a, b) => a.row.number - b.row.number)) {
     const task = taskStore.findListed(row, true);

@@ -41,6 +41,7 @@ export class CompactedMatches {
   *find(query: Query, me: string): Steps<CompactedRows> {
     const { cache, clock } = this;
     if (!this.taskStore.archived?.history.summary().compactedTasks) return { rows: [] };
+    if (query.hints?.kind === 'call') return { rows: [] };
     const key = [me, ...query.terms].join(' ');
     const cached = cache.get(key);
     if (cached && clock.monotonicMs() - cached.readAtMs < CACHE_TTL_MS) return cached;

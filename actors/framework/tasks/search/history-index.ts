@@ -43,6 +43,8 @@ export class HistoryIndex {
     this.taskStore = taskStore;
     this.clock = clock;
     taskStore.removalListeners.push((task) => {
+      // See call-matches.ts.
+      if (task.call !== undefined) return;
       this.current?.add(task);
       this.next?.add(task);
     });

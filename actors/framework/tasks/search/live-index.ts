@@ -18,19 +18,22 @@ export interface LiveSnapshot {
 
 export class LiveIndex {
   private readonly taskStore: TaskStore;
+  private readonly isIncluded: (task: Task) => boolean;
   private table: Table | undefined;
 
-  constructor(taskStore: TaskStore) {
+  constructor(taskStore: TaskStore, isIncluded: (task: Task) => boolean) {
     this.taskStore = taskStore;
+    this.isIncluded = isIncluded;
     taskStore.changeListeners.push((task) => {
-      if (this.table !== undefined && taskStore.get(task.id) === task) this.table.stale.add(task);
+      if (this.table !== undefined && isIncluded(task) && taskStore.get(task.id) === task)
+        this.table.stale.add(task);
     });
     taskStore.removalListeners.push((task) => this.table?.remove(task));
   }
 
   /** Returns a snapshot of the task store as of the last step. */
   *read(): Steps<LiveSnapshot> {
-    this.table ??= new Table(this.taskStore.all());
+    this.table ??= new Table(this.taskStore.all(), this.isIncluded);
     const { table } = this;
     while (!table.refresh(TASKS_PER_STEP)) yield;
     // A table that was cleared meanwhile has missed changes.
@@ -53,7 +56,10 @@ class Table {
    */
   private readonly unread: Iterator<Task, undefined>;
 
-  constructor(tasks: Iterable<Task>) {
+  private readonly isIncluded: (task: Task) => boolean;
+
+  constructor(tasks: Iterable<Task>, isIncluded: (task: Task) => boolean) {
+    this.isIncluded = isIncluded;
     this.unread = tasks[Symbol.iterator]();
   }
 
@@ -62,7 +68,7 @@ class Table {
     const { unread, stale } = this;
     let count = 0;
     for (let task = unread.next().value; task !== undefined; task = unread.next().value) {
-      this.updateRow(task);
+      if (this.isIncluded(task)) this.updateRow(task);
       if (++count === countMax) return false;
     }
     for (const task of stale) {

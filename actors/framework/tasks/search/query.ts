@@ -12,8 +12,9 @@ import { limits } from '#protocol/core/limits.ts';
 import { parseSeconds } from '#protocol/core/units.ts';
 import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { resolveStates, stateGroups } from '#protocol/tasks/task-groups.ts';
+import { type TaskKind, taskKinds } from '#protocol/tasks/task-search.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
-import { compileNamePattern, createMatcher } from '../store/filter.ts';
+import { compileNamePattern, createMatcher, getKind } from '../store/filter.ts';
 import {
   type FindInstance,
   type Predicate,
@@ -104,6 +105,25 @@ const keys = new Map<string, (values: readonly string[], context: QueryContext) 
     },
   ],
   [
+    'kind',
+    (values) => {
+      const unknown = values.find((value) => !taskKinds.includes(value as TaskKind));
+      if (unknown !== undefined)
+        throw createQueryError(
+          `Unknown kind "${unknown}". Valid kinds are ${taskKinds.join(', ')}.`,
+        );
+      const matches: Predicate = (row) => values.includes(getKind(row));
+      return { matches, hints: { kind: getOnly(values) as TaskKind | undefined } };
+    },
+  ],
+  [
+    'function',
+    (functions) => ({
+      matches: (row) => row.function !== undefined && functions.includes(row.function),
+      hints: { kind: 'call', functions },
+    }),
+  ],
+  [
     'id',
     (values) => {
       const ids = new Set(values);
@@ -115,7 +135,9 @@ const keys = new Map<string, (values: readonly string[], context: QueryContext) 
       const numbers = new Set(values.map((value) => parseQualifiedId(value)?.number));
       const has = (id: string, number: number) =>
         ids.has(id) || (numbers.has(number) && ids.has(qualifyId({ id, number })));
+      const [, first, last] = /^(\d{1,15})-(\d{1,9})$/.exec(getOnly(values) ?? '') ?? [];
       return {
+        hints: last ? { numbers: { first: Number(first), last: Number(last) } } : undefined,
         matches: (row) =>
           has(row.id, row.number) ||
           has(row.array, row.number) ||

@@ -35,9 +35,13 @@ export function parsePart(
   return { base: service, matches };
 }
 
+export function isIdPrefix(word: string): boolean {
+  return ID_PREFIX.test(word) && !/^\d{1,6}$/.test(word);
+}
+
 /** Matches the ids that begin with the word, with or without `key-`. */
 export function parseIdPrefix(word: string): Predicate | undefined {
-  if (!ID_PREFIX.test(word) || /^\d{1,6}$/.test(word)) return undefined;
+  if (!isIdPrefix(word)) return undefined;
   const prefixes = [word, `key-${word}`];
   return ({ id, array }) => prefixes.some((prefix) => (array || id).startsWith(prefix));
 }

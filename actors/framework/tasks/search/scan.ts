@@ -38,6 +38,7 @@ export class ScanResult {
   newest = 0;
   /** See `CompactedRows`. */
   omittedBeforeMs: number | undefined;
+  callsOmittedBeforeMs: number | undefined;
   private readonly query: Query;
 
   constructor(query: Query) {
@@ -54,7 +55,12 @@ export class ScanResult {
       if (row.array === '' && this.elements.has(row.number)) this.addArray(row);
       else if (!matches(row)) continue;
       else if (row.array !== '') this.addElement(row);
-      else if (isOmitted === undefined || states?.has(row.state) === false) this.addTask(row);
+      else if (
+        isOmitted === undefined ||
+        row.function !== undefined ||
+        states?.has(row.state) === false
+      )
+        this.addTask(row);
       else {
         if (isOmitted(row)) this.counts[groupOfState[row.state]] += 1;
         else this.addTask(row);
@@ -151,6 +157,17 @@ export function* scan(
   yield* forEachInSteps(archivedArrays, (array) => found.addArray(array));
   yield* forEachInSteps(live.arrays, (array) => found.addArray(toColumns(array), array));
   return found;
+}
+
+/** Adds the calls. `live` must be older than `archived`, or a call could be in neither. */
+export function* scanCalls(
+  found: ScanResult,
+  live: readonly Columns[],
+  archived: CompactedRows,
+): Steps<void> {
+  found.callsOmittedBeforeMs = archived.omittedBeforeMs;
+  yield* found.addTasks(yield* subtract(archived.rows, [live]));
+  yield* found.addTasks(live);
 }
 
 /** Returns the rows that are in none of the lists, each once. */

@@ -16,13 +16,15 @@ import { listRolePath } from '#protocol/resources/role-names.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { SearchReply, SearchRequest } from '#protocol/tasks/task-search.ts';
 import { getInstanceIndex } from '#protocol/tasks/text/task-label.ts';
+import { isCall } from '../model/calls.ts';
 import { generateId } from '../model/identity.ts';
+import { CallMatches } from './call-matches.ts';
 import { HistoryIndex } from './history-index.ts';
 import { LiveIndex } from './live-index.ts';
 import { parseQuery, type Query } from './query.ts';
 import { ResultList } from './result-list.ts';
 import { RowBuilder, type RowBuilderDeps } from './row-builder.ts';
-import { type ScanResult, scan } from './scan.ts';
+import { type ScanResult, scan, scanCalls } from './scan.ts';
 
 /** How long cached counts are reused. A scrolling client sends many requests per second. */
 const COUNTS_TTL_MS = 1_000;
@@ -30,7 +32,10 @@ const COUNTS_TTL_MS = 1_000;
 const IDLE_TIMEOUT_MS = 300_000;
 
 type Refuse = (error: MesozooError) => void;
-type Tally = Pick<SearchReply, 'counts' | 'found' | 'changed' | 'without' | 'omittedBeforeMs'>;
+type Tally = Pick<
+  SearchReply,
+  'counts' | 'found' | 'changed' | 'without' | 'omittedBeforeMs' | 'callsOmittedBeforeMs'
+>;
 
 interface CachedList {
   /** The cache key: caller, query and sort order. */
@@ -50,6 +55,8 @@ const searchLimit = new SharedLimit({
 export class SearchService {
   private readonly historyIndex: HistoryIndex;
   private readonly liveIndex: LiveIndex;
+  private readonly liveCalls: LiveIndex;
+  private readonly archivedCalls: CallMatches;
   private readonly deps: Omit<RowBuilderDeps, 'caller'> & { readonly random: Random };
   private readonly work: TimeSlicer;
   /** An LRU cache of result lists by id. */
@@ -63,7 +70,9 @@ export class SearchService {
   constructor(deps: SearchService['deps']) {
     this.deps = deps;
     this.historyIndex = new HistoryIndex(deps.taskStore, deps.clock);
-    this.liveIndex = new LiveIndex(deps.taskStore);
+    this.liveIndex = new LiveIndex(deps.taskStore, (task) => !isCall(task));
+    this.liveCalls = new LiveIndex(deps.taskStore, isCall);
+    this.archivedCalls = new CallMatches(deps.taskStore);
     this.work = new TimeSlicer(deps.clock);
   }
 
@@ -125,11 +134,21 @@ export class SearchService {
       this.lists.clear();
       this.historyIndex.clear();
       this.liveIndex.clear();
+      this.liveCalls.clear();
+      this.archivedCalls.clear();
     });
   }
 
-  /** Includes compacted records only with `me`, the caller's name. */
+  /** `me` is the caller's name. Without it the scan is for a retry, which needs no compacted records. */
   private *scan(query: Query, me?: string): Steps<ScanResult> {
+    const found = yield* this.scanCommands(query, me);
+    if (query.hints?.kind === 'command') return found;
+    const { tasks } = yield* this.liveCalls.read();
+    yield* scanCalls(found, tasks, yield* this.archivedCalls.find(query, me === undefined));
+    return found;
+  }
+
+  private *scanCommands(query: Query, me?: string): Steps<ScanResult> {
     for (;;) {
       const historyIndex = yield* this.historyIndex.read();
       const compacted =
@@ -145,10 +164,8 @@ export class SearchService {
 
   private *replyTo(request: SearchRequest, query: Query, caller: Caller): Steps<SearchReply> {
     if (request.limit === 0) {
-      const { counts, count, matches, waiting, omittedBeforeMs } = yield* this.scan(
-        query,
-        caller.name,
-      );
+      const { counts, count, matches, waiting, omittedBeforeMs, callsOmittedBeforeMs } =
+        yield* this.scan(query, caller.name);
       const waitingByRole = request.byRole ? sumByRole(waiting) : undefined;
       return {
         counts,
@@ -157,6 +174,7 @@ export class SearchService {
         rows: [],
         waitingByRole,
         omittedBeforeMs,
+        callsOmittedBeforeMs,
       };
     }
     const [listId, { list, tally }] = yield* this.listFor(request, query, caller.name);
@@ -198,8 +216,8 @@ export class SearchService {
     const found = yield* this.scan(query, me);
     const list = yield* ResultList.of(found, request);
     const without = found.count === 0 ? yield* this.suggestTermToDrop(query, me) : undefined;
-    const { counts, count, omittedBeforeMs } = found;
-    const tally = { counts, found: count, without, omittedBeforeMs };
+    const { counts, count, omittedBeforeMs, callsOmittedBeforeMs } = found;
+    const tally = { counts, found: count, without, omittedBeforeMs, callsOmittedBeforeMs };
     const entry = { cacheKey, list, tally, countedAtMs: clock.monotonicMs() };
     const id = generateId('list', random);
     this.cache(id, entry);

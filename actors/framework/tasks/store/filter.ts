@@ -2,6 +2,8 @@
 
 import { type Columns, comparisons, type HistoryQuery } from '#actors/ports/history-store.ts';
 import { compileMatcher } from '#protocol/resources/constraints.ts';
+import type { TaskKind } from '#protocol/tasks/task-search.ts';
+import { getFunctionName } from '../model/calls.ts';
 import type { Task } from '../model/task.ts';
 
 export function toColumns({
@@ -25,7 +27,21 @@ export function toColumns({
     state: chart.state,
     agentId: attempt?.agentId ?? '',
     endedAtMs: chart.isFinal ? endedAtMs! : Number.POSITIVE_INFINITY,
+    function: getFunctionName(request),
   };
+}
+
+export function getKind(task: Pick<Columns, 'function'>): TaskKind {
+  return task.function === undefined ? 'command' : 'call';
+}
+
+/** Whether the query excludes all tasks of this kind. */
+export function excludesKind(
+  query: Pick<HistoryQuery, 'kind' | 'function' | 'array'>,
+  kind: TaskKind,
+): boolean {
+  if ((query.kind ?? kind) !== kind) return true;
+  return kind === 'command' ? query.function !== undefined : Boolean(query.array);
 }
 
 export function createMatcher(query: HistoryQuery): (task: Columns) => boolean {
@@ -46,6 +62,8 @@ export function createMatcher(query: HistoryQuery): (task: Columns) => boolean {
   const compare = comparisons[query.order];
   return (task) =>
     task.array === array &&
+    (query.kind === undefined || getKind(task) === query.kind) &&
+    (query.function === undefined || task.function === query.function) &&
     (states === undefined || states.includes(task.state)) &&
     (numbers === undefined || numbers.has(task.number)) &&
     (queue === undefined || task.queue === queue) &&

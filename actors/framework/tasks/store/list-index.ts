@@ -10,6 +10,9 @@ import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import type { Task } from '../model/task.ts';
 
 const TASKS_PER_STEP = 1000;
+const READ_PER_STEP = 20_000;
+/** About a minute. */
+const IDLE_TICKS_MAX = 240;
 /** It sorts after every character of an id. */
 const LAST_ID = '~';
 
@@ -41,11 +44,14 @@ const predicates = {
 
 export class ListIndex {
   private readonly all: ReadonlyMap<string, Task>;
+  private readonly isIncluded: (task: Task) => boolean;
   private readonly orders = new Map<keyof typeof predicates, Sorted>();
+  private idleTicks = 0;
 
-  /** The owner of `all` must call `add` and `delete` for each of its changes. */
-  constructor(all: ReadonlyMap<string, Task>) {
+  /** The owner of `all` must call `add` and `delete` for each change of an included task. */
+  constructor(all: ReadonlyMap<string, Task>, isIncluded: (task: Task) => boolean) {
     this.all = all;
+    this.isIncluded = isIncluded;
   }
 
   add(task: Task): void {
@@ -56,12 +62,17 @@ export class ListIndex {
     for (const { tasks } of this.orders.values()) tasks.delete(task);
   }
 
+  /** Drops the orders once nobody lists, because they make each `add` and `delete` slower. */
+  tick(): void {
+    if (++this.idleTicks === IDLE_TICKS_MAX) this.orders.clear();
+  }
+
   /**
    * Returns the first `count` tasks that follow the query's cursor, whether they match or not: the
-   * elements of its array, or else the tasks that are no elements. Yields only to build the order.
+   * elements of its array, or else the tasks that are no elements.
    */
-  *list({ order, after, array = '' }: HistoryQuery, count: number): Steps<Task[]> {
-    const tasks = yield* this.load(order === 'id' ? 'id' : 'submission');
+  list({ order, after, array = '' }: HistoryQuery, count: number): Task[] {
+    const { tasks } = this.orders.get(toName(order))!;
     const isDescending = order === 'newest';
     const key = {
       id: order === 'id' ? (after?.id ?? '') : isDescending ? '' : LAST_ID,
@@ -72,17 +83,25 @@ export class ListIndex {
     return found.filter((task) => getArrayId(task) === array);
   }
 
-  private *load(name: keyof typeof predicates): Steps<Sorted['tasks']> {
+  /** Builds the order, if this is its first use. Call it in the same step as `list`. */
+  *load(order: HistoryQuery['order']): Steps<void> {
+    const name = toName(order);
     if (!this.orders.has(name))
       this.orders.set(name, { tasks: new SortedSet(predicates[name]), unread: this.all.values() });
     const { tasks, unread } = this.orders.get(name)!;
-    for (let count = 1; ; count++) {
+    for (let [read, added] = [1, 0]; ; read++) {
+      this.idleTicks = 0;
       const task = unread.next().value;
-      if (task === undefined) return tasks;
-      tasks.add(task);
-      if (count % TASKS_PER_STEP === 0) yield;
+      if (task === undefined) return;
+      const isIncluded = this.isIncluded(task);
+      if (isIncluded) tasks.add(task);
+      if ((isIncluded && ++added % TASKS_PER_STEP === 0) || read % READ_PER_STEP === 0) yield;
     }
   }
+}
+
+function toName(order: HistoryQuery['order']): keyof typeof predicates {
+  return order === 'id' ? 'id' : 'submission';
 }
 
 function getArrayId({ element }: Key): string {

@@ -44,7 +44,11 @@ export class TaskStore {
   /** The entries of `dependsOn` in the ended tasks, which take memory until those are archived. */
   readonly endedDependencies = new DependencyCounts();
   private readonly tasks = new Map<TaskId, Task>();
-  readonly listIndex = new ListIndex(this.tasks);
+  /** Separate, so that a list of commands neither examines the calls nor has them sorted. */
+  readonly listIndexes = {
+    command: new ListIndex(this.tasks, (task) => !isCall(task)),
+    call: new ListIndex(this.tasks, isCall),
+  };
   /** Without array elements, which have the number of their array. */
   private readonly idsByNumber = new Map<number, TaskId>();
   /** Task counts by state. Array elements are counted, arrays are not. */
@@ -265,7 +269,7 @@ export class TaskStore {
   remove(task: Task): void {
     assert(task.chart.isFinal, `task ${task.id} is removed before it has ended`);
     this.tasks.delete(task.id);
-    this.listIndex.delete(task);
+    this.listIndexes[isCall(task) ? 'call' : 'command'].delete(task);
     if (task.element === undefined) this.idsByNumber.delete(task.order);
     this.forgetEnd(task);
     this.adjustCount(task, task.chart.state, -1);
@@ -327,7 +331,7 @@ export class TaskStore {
   private insert(task: Task): void {
     assert(!this.tasks.has(task.id), `task ${task.id} is already in the store`);
     this.tasks.set(task.id, task);
-    this.listIndex.add(task);
+    this.listIndexes[isCall(task) ? 'call' : 'command'].add(task);
     this.liveLimit.count(task, 1);
     if (task.element === undefined) this.idsByNumber.set(task.order, task.id);
     this.lastNumber = Math.max(this.lastNumber, getLastNumber(task));
