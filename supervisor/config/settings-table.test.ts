@@ -22,7 +22,7 @@ const cases: Record<SettingKey, Case> = {
   attributes: ['rack:a', 'rack:a', 'rack', 'MESOZOO_ATTRIBUTES'],
   healthCheck: ['check', resolve('check'), '', 'MESOZOO_HEALTH_CHECK'],
   agentRemoveSeconds: ['60', 60, '0', 'MESOZOO_AGENT_REMOVE_SECONDS'],
-  callHistoryMib: ['2048', 2048, '0'],
+  callHistoryMib: ['2048', 2048, '0', 'MESOZOO_CALL_HISTORY_MIB'],
   warningSecondsMax: ['0', 0, '86401', 'MESOZOO_WARNING_SECONDS_MAX'],
   proxyHost: ['0.0.0.0', '0.0.0.0', 'localhost', 'MESOZOO_PROXY_HOST'],
   dnsPort: ['0', 0, '65536', 'MESOZOO_DNS_PORT'],
