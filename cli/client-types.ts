@@ -9,6 +9,7 @@ import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import type { NatsLogin } from '#runtime/nats/login/address.ts';
 import type { SharingOptions } from '#runtime/nats/shared-connection.ts';
+import type { CallClient } from './calls/call-types.ts';
 
 /** `nats`, `cluster`, `context` and `config` are the command line's options, with its defaults. */
 export interface ConnectOptions extends NatsLogin, SharingOptions, Abortable {
@@ -80,7 +81,7 @@ export interface OutputChunk {
  * effect. Such an error has the request's `idempotencyKey`. Closing the client aborts its calls. An
  * abort does not affect the task.
  */
-export interface Client {
+export interface Client extends CallClient {
   /**
    * Resolves once the task is stored. However often the request is repeated, it makes one task. Its
    * `source` may be a local directory, which is uploaded first.

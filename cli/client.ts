@@ -25,6 +25,7 @@ import {
   connectCluster,
   NoConnectionError,
 } from '#runtime/nats/client-connection.ts';
+import { createCallClient } from './calls/call-client.ts';
 import type {
   Client,
   ConnectOptions,
@@ -56,7 +57,20 @@ import { watchTaskEvents } from './tasks/task-events.ts';
 const UNREAD_ITEMS_MAX = 8;
 
 export type { ErrorCode } from '#protocol/core/errors.ts';
+export type {
+  CallContext,
+  FunctionDefinition,
+  FunctionSettings,
+  StandardSchema,
+} from '#protocol/tasks/calls/function-definition.ts';
+export {
+  defineFunction,
+  NonRetryableError,
+  RetryAfterError,
+} from '#protocol/tasks/calls/function-definition.ts';
 export type { TaskState } from '#protocol/tasks/task-states.ts';
+export { CallError } from './calls/call-error.ts';
+export type { Call, CallOptions, ResultOptions } from './calls/call-types.ts';
 export type * from './client-types.ts';
 export type { Abortable, SubmitInput, TaskEnd, TaskEvent, TaskSummary, TaskView };
 export { isFinal, MesozooError };
@@ -94,6 +108,12 @@ class TaskClient implements Client {
   private readonly closed = new DOMException('the client has been closed', 'AbortError');
   /** Why no further call is possible. */
   private failure: Error | undefined;
+  private readonly functions = createCallClient(
+    (run) => this.write(run),
+    (run) => this.read(run),
+  );
+  readonly call = this.functions.call;
+  readonly result = this.functions.result;
 
   constructor(connection: Connection, retrySeconds: number) {
     this.connection = connection;

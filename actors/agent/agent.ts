@@ -22,6 +22,8 @@ import { startHttpServer } from './api/server.ts';
 import { hasFetchedFiles, isTaskRequest } from './attempts/attempt-files.ts';
 import { AttemptHooks, type AttemptHooksDeps } from './attempts/attempt-hooks.ts';
 import { AttemptManager } from './attempts/attempt-manager.ts';
+import type { CallRelay } from './calls/call-relay.ts';
+import { createCallRelay } from './calls/create-relay.ts';
 import {
   type AgentIdentity,
   newIdentity,
@@ -38,6 +40,7 @@ import { Housekeeping } from './housekeeping.ts';
 import { withAccount } from './launch/account.ts';
 import { withAttemptVariables } from './launch/attempt-variables.ts';
 import { withIngressProgram } from './launch/ingress-program.ts';
+import { withWorkerProgram } from './launch/worker-program.ts';
 import { AgentPresence } from './master/presence.ts';
 import { Refusal } from './master/refusal.ts';
 import { Registration } from './master/registration.ts';
@@ -76,6 +79,7 @@ export class AgentActor implements Actor {
   private readonly refusal: Refusal;
   private readonly devices: DeviceAllocator;
   private readonly catalog: CatalogReplica;
+  private readonly calls: CallRelay;
   private readonly dispatcher: MessageDispatcher;
   private readonly presence: AgentPresence;
   private readonly identity: AgentIdentity;
@@ -114,7 +118,7 @@ export class AgentActor implements Actor {
     const executors: Executors = {
       process: processExecutor(processes, options, seal, options.account?.name, (spec, id) =>
         withAttemptVariables(
-          withIngressProgram(spec, options),
+          withWorkerProgram(withIngressProgram(spec, options), options),
           this.attempts.get(id),
           options,
           clock.wallMs(),
@@ -158,6 +162,7 @@ export class AgentActor implements Actor {
         const declared = attempt.task?.info.command?.artifacts;
         if (declared && isTaskRequest(attempt)) this.artifacts?.keep(declared.submission);
         this.housekeeping.onEnded(attempt, status);
+        this.calls.onAttemptEnded(attempt.attemptId);
         this.access.history.ended(attempt, status);
         this.access.consoles.attemptEnded(attempt.attemptId, status);
       },
@@ -245,6 +250,7 @@ export class AgentActor implements Actor {
       intervalMs: this.timing.usageIntervalMs,
     });
     this.catalog = new CatalogReplica(registration, ports.proxy, ports.processes);
+    this.calls = createCallRelay({ ...ports, log }, attempts, registration);
     this.refusal = new Refusal({ options, registration, attempts });
     this.dispatcher = new MessageDispatcher({
       incarnation: options.incarnation,
@@ -252,6 +258,7 @@ export class AgentActor implements Actor {
       devices: this.devices,
       onRetiring: (attemptIds) => this.shutdown?.stopper?.onRetiring(attemptIds),
       catalog: this.catalog,
+      calls: this.calls,
       log: this.log,
       registration: this.registration,
       attempts: this.attempts,
@@ -425,6 +432,7 @@ export class AgentActor implements Actor {
     this.access.attachments.stop();
     this.access.execs.stop();
     this.access.execSessions.stop();
+    this.calls.stop();
     this.updates.stop();
     this.httpServer?.close();
     this.presence.close(() => this.shutdown?.complete());

@@ -297,6 +297,7 @@ void runProcess({
           bindAddress,
           proxyHost,
           ingressArgv: [process.execPath, ...getProgramArgs('ingress'), proxyHost],
+          workerArgv: [process.execPath, ...getProgramArgs('worker')],
           ...(config.name !== undefined && { name: config.name }),
           ...(joinedHost !== undefined && { joinedHost }),
           account: { name: getCurrentAccount(), uid: process.getuid!() },

@@ -16,6 +16,7 @@ import type { MasterId } from '#protocol/core/ids.ts';
 import type { Delivery, Logger } from '../ports/actor.ts';
 import type { Processes } from '../ports/processes.ts';
 import type { AttemptManager } from './attempts/attempt-manager.ts';
+import type { CallRelay } from './calls/call-relay.ts';
 import type { AttachManager } from './exec/attach-manager.ts';
 import type { ExecManager } from './exec/exec-manager.ts';
 import type { ExecSessions } from './exec/exec-sessions.ts';
@@ -43,6 +44,7 @@ export interface MessageDispatcherDeps {
   readonly attempts: AttemptManager;
   readonly devices: DeviceAllocator;
   readonly catalog: CatalogReplica;
+  readonly calls: CallRelay;
   readonly updates: StatusUpdateManager;
   readonly output: OutputStreamer;
   readonly attachments: AttachManager;
@@ -143,7 +145,7 @@ function createHandlers(deps: MessageDispatcherDeps): Handlers<Omit<MasterMessag
           send(masterId, { type: 'amended', attemptId, revision }),
         );
     },
-    calls: () => undefined,
+    calls: (message) => deps.calls.receive(message),
     promote: ({ attemptId }) => attempts.promote(attemptId),
     abandon: ({ attemptId }) => attempts.abandon(attemptId),
     message: ({ attemptId, data }) => attempts.hooks.custom.messageTo(attemptId, data),

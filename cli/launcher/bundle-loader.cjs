@@ -17,6 +17,8 @@ const cache = join(root, 'node_modules', '.cache', 'mesozoo');
 const COMMANDS = 'commands';
 /** Name of the bundle that users' programs import. */
 const LIBRARY = 'library';
+/** Node's cache would keep a copy of the user's modules for every sandbox that this program runs in. */
+const WORKER = 'runtime/worker/main.ts';
 
 /** Runs a short-lived command. Loads only the chunks that it needs, with V8's cached code. */
 function runCommand(source, args) {
@@ -56,6 +58,7 @@ function runProgram(source) {
 
 /** Uses Node's cache, because code-cache.cjs saves after a run, when a server has changed V8's flags. */
 function enableProgramCache(source) {
+  if (relative(root, source) === WORKER) return;
   const directory = join(cache, toDirectoryName(relative(root, source)), 'compiled');
   // No other account may be able to put code there.
   const umask = process.umask(0o022);
@@ -71,7 +74,8 @@ function loadLibrary(source) {
 }
 
 function runSources(source) {
-  require('node:module').enableCompileCache(join(cache, 'compiled'));
+  if (relative(root, source) !== WORKER)
+    require('node:module').enableCompileCache(join(cache, 'compiled'));
   void import(source);
 }
 

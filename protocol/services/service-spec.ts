@@ -33,6 +33,7 @@ import type { PortSettings } from './ports.ts';
 import { describeInterpolation, findReferenceErrors, type Interpolation } from './references.ts';
 import { commandResources, hasOneCommand } from './spec/commands.ts';
 import { runAs } from './spec/container-user.ts';
+import { findFunctionErrors, functionFields } from './spec/functions.ts';
 import { hasVolumes } from './spec/image-volumes.ts';
 import { keepsContainer } from './spec/kept-container.ts';
 import {
@@ -48,6 +49,7 @@ import {
   publishesSeveralPorts,
 } from './spec/networks.ts';
 import { findVolumeErrors, getScope, listVolumes, serviceVolume } from './spec/volumes.ts';
+import { toWorkerArgv } from './spec/worker-command.ts';
 import { SERVICE_GRACE_SECONDS } from './stop-policy.ts';
 
 export const PER_AGENT = 'per-agent';
@@ -160,6 +162,7 @@ const fields = z.strictObject({
   application: applicationName
     .optional()
     .describe('The application that the service belongs to; `name` is then `<application>-…`'),
+  ...functionFields,
   count: instanceCount
     .optional()
     .describe(
@@ -238,6 +241,7 @@ export const serviceSpec = fields
     const conflicts = [...findPortConflicts(spec), ...findConflicts(service)];
     const [issue] = [
       ...findNameErrors(spec),
+      ...findFunctionErrors(spec),
       ...findVolumeErrors(spec),
       ...conflicts,
       ...findLifecycleErrors(spec),
@@ -247,7 +251,14 @@ export const serviceSpec = fields
     ];
     if (issue) context.addIssue({ code: 'custom', path: issue.path, message: issue.message });
   })
-  .meta(submitRequest.meta()!);
+  .meta({
+    oneOf: [
+      { required: ['command'] },
+      { required: ['argv'] },
+      { required: ['image'], properties: { command: false, argv: false } },
+      { required: ['functions'] },
+    ],
+  });
 
 /** The settings of a service that are not those of a task. `resolveAuto` interprets their `auto`. */
 export interface ServiceSettings
@@ -267,7 +278,8 @@ export interface ServiceSettings
 
 /** Splits off the task that each instance runs. The task gets its health check at its launch. */
 export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: ServiceSettings } {
-  const { application, beforeDeploy, interpolate, files, healthCheck, ...own } = spec;
+  const { functions, concurrency, ...written } = spec;
+  const { application, beforeDeploy, interpolate, files, healthCheck, ...own } = written;
   const { listen, protocol, domains, ports, ...rest } = { ...own, ...requestPorts(spec) };
   const { count, traefik, config, volumes, update, shutdown, singleton, ...others } = rest;
   const { restart, maxRestarts, imageHealthCheck, runAs, networks, hostPorts, ...task } = others;
@@ -281,6 +293,7 @@ export function splitSpec(spec: ServiceSpec): { task: TaskRequest; settings: Ser
     // The service restarts an instance itself, as a new task.
     task: {
       ...task,
+      ...(functions && { argv: toWorkerArgv(functions, concurrency) }),
       files: files?.map(({ template, ...content }) => content),
       readinessCheck: readinessCheck && toTaskReadiness(readinessCheck),
       dependsOn: [],
@@ -316,6 +329,7 @@ function toTaskReadiness({
 }
 
 function buildDefaultReadiness(spec: ServiceSpec): ServiceSpec['readinessCheck'] {
+  if (spec.functions !== undefined) return undefined;
   if (spec.healthCheck !== undefined) {
     const { healthCheck } = spec;
     const probe = Object.fromEntries(probeKinds.map((kind) => [kind, healthCheck[kind]]));

@@ -26,6 +26,7 @@ export type TaskSummary = TaskResult &
     | 'reason'
     | 'message'
     | 'array'
+    | 'redacted'
   >;
 
 export interface WaitReply {

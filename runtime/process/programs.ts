@@ -14,6 +14,8 @@ export const programSources = {
   'file-reader': 'runtime/agent/file-readers/reader-main.ts',
   ingress: 'runtime/ingress/main.ts',
   proxy: 'runtime/proxy/main.ts',
+  worker: 'runtime/worker/main.ts',
+  'worker-watchdog': 'runtime/worker/watchdog-main.ts',
 } as const;
 
 export type ProgramName = keyof typeof programSources;

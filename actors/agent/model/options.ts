@@ -26,6 +26,8 @@ export interface AgentOptions {
   readonly proxyHost?: string;
   /** The command that runs runtime/ingress/main.ts on this host. */
   readonly ingressArgv?: readonly string[];
+  /** The same for runtime/worker/main.ts. */
+  readonly workerArgv?: readonly string[];
   /** Where Docker binds the ports of services: `ip`, or behind NAT the host's own address. */
   readonly bindAddress?: string;
   /** Where containers with a network of their own reach a proxy that is otherwise on loopback. */

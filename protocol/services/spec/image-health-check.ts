@@ -4,6 +4,7 @@ import { formatParts, OPENING } from '../interpolation/syntax.ts';
 import type { ContainerUser } from './container-user.ts';
 import type { ResolvedImage } from './images.ts';
 import type { LifecycleSettings } from './lifecycle.ts';
+import { isWorker, WORKER_READINESS } from './worker-command.ts';
 
 /** Docker's defaults. */
 const INTERVAL_SECONDS = 30;
@@ -31,6 +32,7 @@ interface ImageHealthCheck {
 }
 
 export function getReadinessCheck(service: CheckedService): TaskRequest['readinessCheck'] {
+  if (isWorker(service.request)) return WORKER_READINESS;
   return findImageHealthCheck(service)?.readinessCheck ?? service.request.readinessCheck;
 }
 

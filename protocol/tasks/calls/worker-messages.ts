@@ -146,8 +146,8 @@ export type WorkerReport = RecordOf<typeof workerReportFields>;
 const workerJournal = record({
   /** No attempt with a higher sequence has started. */
   started: integer(),
-  /** The worker has killed itself, because this attempt blocked it beyond its time limit. */
-  timedOut: optional(sequence),
+  /** These attempts have outlasted their time limit and its grace period, so the worker exits. */
+  timedOut: optional(list(sequence)),
 });
 export type WorkerJournal = Checked<typeof workerJournal>;
 

@@ -16,6 +16,7 @@ import {
   splitSpec,
 } from '#protocol/services/service-spec.ts';
 import { listVolumesIn } from '#protocol/services/spec/volumes.ts';
+import { isWorker } from '#protocol/services/spec/worker-command.ts';
 import { chooseContainerUser } from '../instances/user.ts';
 import { digestPrivateFields } from '../model/definitions.ts';
 import {
@@ -85,6 +86,11 @@ export function readSpec(deps: Deps, spec: ServiceSpec, caller: Caller) {
   if (owned !== undefined) requireOwner(owned, caller, `choose another ${subject}, or ask`);
   checkMembership(deps.store, spec);
   const { task, settings } = splitSpec(spec);
+  if (isWorker(task) && !deps.isEnabled('calls'))
+    throw new MesozooError(
+      'NOT_FINALIZED',
+      'functions: workers need the cluster version 1.6: run "mesozoo upgrade finalize"',
+    );
   const current = service && getTargetVersion(service);
   const privileged = listHostPorts(settings).find(
     (one) => one.port <= PRIVILEGED_PORT_MAX && !(current && usesPort(current.settings, one)),

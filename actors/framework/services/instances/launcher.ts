@@ -2,6 +2,8 @@
 
 import { resolveAuto } from '#protocol/services/auto-values.ts';
 import { getReadinessCheck } from '#protocol/services/spec/image-health-check.ts';
+import { isWorker } from '#protocol/services/spec/worker-command.ts';
+import { WORKER_LABEL } from '#protocol/tasks/calls/worker-messages.ts';
 import { getPlaceId, type Instance, type Service } from '../model/records.ts';
 import { resolveLinks } from '../needs/links.ts';
 import { listInstanceVolumes, provideVolumes } from '../needs/volumes.ts';
@@ -22,10 +24,12 @@ export function submitInstanceTask(deps: Deps, service: Service, instance: Insta
     ),
   );
   const base = toRequest(deps, task);
+  const workerLabel = isWorker(base) ? { [WORKER_LABEL]: 'true' } : undefined;
   const request = {
     ...base,
     env: { ...base.env, MESOZOO_SERVICE: name, MESOZOO_INSTANCE: String(index) },
-    labels: { ...base.labels, service: name, instance: String(index) },
+    labels: { ...base.labels, ...workerLabel, service: name, instance: String(index) },
+    ...(workerLabel && { keepsReport: true }),
     healthCheck: resolveAuto(version).healthCheck,
     readinessCheck: getReadinessCheck(version),
   };

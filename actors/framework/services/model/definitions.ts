@@ -10,6 +10,7 @@ import { INGRESS_SERVICE } from '#protocol/services/ingress.ts';
 import type { InstanceCount } from '#protocol/services/service-spec.ts';
 import type { FieldChange } from '#protocol/services/service-views.ts';
 import { getReadinessCheck } from '#protocol/services/spec/image-health-check.ts';
+import { toWrittenWorker } from '#protocol/services/spec/worker-command.ts';
 import { maskUrisOf } from '#protocol/tasks/spec/uris.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import { toComparableNetworks, toComparableRequest, toComparableSettings } from './comparable.ts';
@@ -102,6 +103,7 @@ export function listChanges(from: Counted, to: Counted): FieldChange[] {
   const select = ({ count, request, settings }: Counted) => ({
     count,
     ...maskUrisOf(request),
+    ...toWrittenWorker(request),
     ...settings,
     // The task has a field of this name too, which would show where a stored version omits it.
     dependsOn: settings.dependsOn,

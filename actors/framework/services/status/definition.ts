@@ -3,6 +3,7 @@
 import { toWrittenReadiness } from '#protocol/services/auto-values.ts';
 import type { ServiceDefinition } from '#protocol/services/service-views.ts';
 import { PRIVATE_NETWORK } from '#protocol/services/spec/networks.ts';
+import { toWrittenWorker } from '#protocol/services/spec/worker-command.ts';
 import { maskUrisOf } from '#protocol/tasks/spec/uris.ts';
 import { getTargetVersion, type Service } from '../model/records.ts';
 
@@ -16,6 +17,7 @@ export function toDefinitionView(service: Service): ServiceDefinition {
     image,
     command,
     argv,
+    ...toWrittenWorker(request),
     count: service.count,
     ...task,
     name: undefined,

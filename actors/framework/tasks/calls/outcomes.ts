@@ -84,7 +84,7 @@ export function recordWorkerEnd(task: Call, worker: Worker): Ending {
   const name = `its worker${ended ? ` (task ${ended.order})` : ''}`;
   if (journal !== undefined && attempt.sequence! > journal.started)
     return describeUnstarted(`${name} has ended`);
-  if (journal?.timedOut === attempt.sequence) return failAtTimeLimit(task);
+  if (journal?.timedOut?.includes(attempt.sequence!)) return failAtTimeLimit(task);
   if (task.chart.state === 'TASK_KILLING')
     return { event: 'ATTEMPT_KILLED', reason: 'REASON_TASK_KILLED' };
   if (ended === undefined || ended.chart.state === 'TASK_LOST' || !ended.chart.isFinal) {

@@ -187,9 +187,11 @@ export class WaitRegistry {
 }
 
 function summarize(caller: Caller, task: Task): TaskSummary {
-  return task.call !== undefined && mayControlTask(caller, task)
-    ? toCallSummary(task)
-    : toSummaryWithResult(toAuthorizedView(caller, task));
+  if (task.call !== undefined && mayControlTask(caller, task)) return toCallSummary(task);
+  const view = toAuthorizedView(caller, task);
+  const summary = toSummaryWithResult(view);
+  // Otherwise another user's call would seem to have returned nothing.
+  return task.call !== undefined && view.redacted ? { ...summary, redacted: true } : summary;
 }
 
 function selectReplied(tasks: TaskSummary[], onlyEnded: boolean): TaskSummary[] {

@@ -1,0 +1,313 @@
+/**
+ * A worker's side of the protocol (docs/design/calls.md#the-protocol): which calls it starts, aborts
+ * and reports, and when it stops. It is synchronous, so that runtime/worker/ and the simulator can
+ * both host it.
+ */
+
+import { limits } from '#protocol/core/limits.ts';
+import type {
+  Assignment,
+  CallResult,
+  CallUpdate,
+  WorkerOrder,
+  WorkerReport,
+} from '#protocol/tasks/calls/worker-messages.ts';
+import { measureEntry, splitReport } from '#protocol/tasks/calls/worker-reports.ts';
+import type { Clock, Timer } from '../ports/actor.ts';
+import { OutputTail } from './output-tail.ts';
+
+/** Most calls end sooner, and their results then take the state along. */
+const STATE_DELAY_MS = 50;
+const UPDATE_INTERVAL_MS = 500;
+/** For each interval. The calls take turns. */
+const UPDATE_BYTES_MAX = 2 * limits.pageBytes;
+/** The agent keeps the results, but only in its memory. */
+export const ACKNOWLEDGEMENT_WAIT_MS = 5000;
+
+export type AbortCause = 'aborted' | 'timedOut';
+
+/** How a function has ended. */
+export type CallEnding =
+  | ({ readonly outcome: 'finished' } & Pick<CallResult, 'result'>)
+  | ({ readonly outcome: 'failed' } & Pick<CallResult, 'error' | 'isPermanent' | 'retryAfterMs'>);
+
+export interface WorkerHost {
+  readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs' | 'after'>;
+  /** Both write the journal before they return. */
+  recordStarted(sequence: number): void;
+  recordTimedOut(sequence: number): void;
+  /** Runs the function. Call `end` once when it has ended, which may be before this returns. */
+  start(assignment: Assignment): void;
+  /** Aborts the signal of a running function. Called at most once for each. */
+  abort(sequence: number, cause: AbortCause): void;
+  /** Call `flush` at the end of this tick. */
+  requestFlush(): void;
+  /** The master has accepted the declaration. Called once. */
+  onAccepted(): void;
+  /** Ends the process: with 0, or else it prints the failure and exits with 1. */
+  exit(failure?: string): void;
+}
+
+export interface AgentConnection {
+  /** The report fits into a message. */
+  send(report: WorkerReport): void;
+  /** The agent does not read at the moment. */
+  isCongested(): boolean;
+}
+
+export interface WorkerSettings {
+  /** The JSON of a `WorkerDeclaration`. */
+  readonly declaration: string;
+  /** The grace period of the worker's task. */
+  readonly graceMs: number;
+}
+
+interface RunningCall {
+  readonly assignment: Assignment;
+  readonly startedAtMs: number;
+  readonly monotonicStartMs: number;
+  /** For its time limit, and after an abort for its grace period. */
+  timer: Timer | undefined;
+  abortCause: AbortCause | undefined;
+  observed: { progress?: string; stdout?: OutputTail; stderr?: OutputTail } | undefined;
+}
+
+export class CallWorker {
+  private readonly host: WorkerHost;
+  private readonly settings: WorkerSettings;
+  private readonly running = new Map<number, RunningCall>();
+  /** Running calls that have outlasted their grace period. Only the end of the process stops them. */
+  private readonly stuck = new Set<RunningCall>();
+  /** Running calls with progress or output that is not reported. */
+  private readonly changed = new Set<RunningCall>();
+  private readonly unacknowledged = new Map<number, CallResult>();
+  private unsent: CallResult[] = [];
+  private connection: AgentConnection | undefined;
+  private epoch = 0;
+  private received = 0;
+  private oldest = 0;
+  private isAccepted = false;
+  private isStopping = false;
+  /** Why it stops by itself. */
+  private failure: string | undefined;
+  private isReportDue = false;
+  private isDeclarationDue = false;
+  private stateTimer: Timer | undefined;
+  private updateTimer: Timer | undefined;
+  private exitTimer: Timer | undefined;
+
+  constructor(host: WorkerHost, settings: WorkerSettings) {
+    this.host = host;
+    this.settings = settings;
+  }
+
+  /** Replaces the connection. The agent may be new, and then has none of the results. */
+  setConnection(connection: AgentConnection | undefined): void {
+    this.connection = connection;
+    this.unsent = [...this.unacknowledged.values()];
+    this.exitTimer?.cancel();
+    this.exitTimer = undefined;
+    if (this.unsent.length > 0) this.requestReport();
+  }
+
+  receive(order: WorkerOrder): void {
+    const { assignments, aborted } = order;
+    this.epoch = order.epoch;
+    if (order.refusal !== undefined) {
+      this.host.exit(`the cluster has refused the functions: ${order.refusal}`);
+      return;
+    }
+    if (order.isAccepted && !this.isAccepted) {
+      this.isAccepted = true;
+      this.host.onAccepted();
+    }
+    this.acknowledge(order);
+    for (const sequence of aborted) this.abort(this.running.get(sequence), 'aborted');
+    if (order.after <= this.received) this.accept(assignments, new Set(aborted));
+    this.isDeclarationDue ||= order.needsDeclaration === true;
+    if (order.isPoll) this.requestReport();
+    else if (assignments.length > 0 && !this.isReportDue)
+      this.stateTimer ??= this.host.clock.after(STATE_DELAY_MS, () => this.requestReport());
+    this.exitIfDone();
+  }
+
+  /** Does nothing once the call has ended, and neither does `setProgress`. */
+  print(sequence: number, stream: 'stdout' | 'stderr', text: string): void {
+    const observed = this.observe(sequence);
+    if (observed === undefined) return;
+    observed[stream] ??= new OutputTail();
+    observed[stream].append(text);
+  }
+
+  setProgress(sequence: number, json: string): void {
+    const observed = this.observe(sequence);
+    if (observed !== undefined) observed.progress = json;
+  }
+
+  end(sequence: number, ending: CallEnding): void {
+    const call = this.running.get(sequence)!;
+    const { startedAtMs, abortCause } = call;
+    call.timer?.cancel();
+    this.running.delete(sequence);
+    this.stuck.delete(call);
+    this.changed.delete(call);
+    const durationMs = this.host.clock.monotonicMs() - call.monotonicStartMs;
+    this.addResult({
+      sequence,
+      startedAtMs,
+      durationMs: Math.round(durationMs),
+      ...(abortCause === undefined ? ending : { outcome: abortCause }),
+      ...(call.observed && toUpdate(call)),
+    });
+  }
+
+  /** For the stop signal: starts no further call, and exits when the running ones have ended. */
+  stop(): void {
+    this.isStopping = true;
+    this.requestReport();
+  }
+
+  /** Sends the results of this tick together. */
+  flush(): void {
+    if (!this.isReportDue) return;
+    const { epoch, received, isStopping, unsent: results } = this;
+    const state = {
+      epoch,
+      received,
+      ...(isStopping && { isStopping }),
+      ...(this.isDeclarationDue && { declaration: this.settings.declaration }),
+    };
+    this.isReportDue = this.isDeclarationDue = false;
+    this.unsent = [];
+    this.stateTimer?.cancel();
+    this.stateTimer = undefined;
+    for (const part of splitReport({ state, results, updates: [] })) this.connection?.send(part);
+    this.exitIfDone();
+  }
+
+  private acknowledge({ acknowledged, oldest }: WorkerOrder): void {
+    for (const sequence of acknowledged) this.unacknowledged.delete(sequence);
+    if (oldest > this.oldest)
+      for (const sequence of this.unacknowledged.keys())
+        if (sequence < oldest) this.unacknowledged.delete(sequence);
+    this.oldest = oldest;
+  }
+
+  private accept(assignments: readonly Assignment[], aborted: ReadonlySet<number>): void {
+    for (const assignment of assignments) {
+      const { sequence } = assignment;
+      if (sequence <= this.received) continue;
+      this.received = sequence;
+      const startedAtMs = this.host.clock.wallMs();
+      if (aborted.has(sequence) || this.isStopping) {
+        const outcome = aborted.has(sequence) ? 'aborted' : 'refused';
+        this.addResult({ sequence, outcome, startedAtMs, durationMs: 0 });
+      } else this.start(assignment, startedAtMs);
+    }
+  }
+
+  private start(assignment: Assignment, startedAtMs: number): void {
+    const { host } = this;
+    const { sequence, timeoutMs } = assignment;
+    const call: RunningCall = {
+      assignment,
+      startedAtMs,
+      monotonicStartMs: host.clock.monotonicMs(),
+      timer: undefined,
+      abortCause: undefined,
+      observed: undefined,
+    };
+    host.recordStarted(sequence);
+    this.running.set(sequence, call);
+    if (timeoutMs !== undefined)
+      call.timer = host.clock.after(timeoutMs, () => this.abort(call, 'timedOut'));
+    host.start(assignment);
+  }
+
+  private abort(call: RunningCall | undefined, cause: AbortCause): void {
+    if (call === undefined || call.abortCause !== undefined) return;
+    call.abortCause = cause;
+    call.timer?.cancel();
+    call.timer = this.host.clock.after(call.assignment.graceMs, () => this.abandon(call));
+    this.host.abort(call.assignment.sequence, cause);
+  }
+
+  /** The call gets no result while it runs, because its next attempt must not run beside it. */
+  private abandon(call: RunningCall): void {
+    const { host } = this;
+    const { sequence, number, graceMs, function: name } = call.assignment;
+    this.stuck.add(call);
+    if (call.abortCause === 'timedOut') host.recordTimedOut(sequence);
+    if (this.failure === undefined) {
+      const event = call.abortCause === 'timedOut' ? 'its time limit' : 'its kill';
+      this.failure = `call ${number} of the function "${name}" has not ended ${graceMs / 1000} s after ${event}, so this worker is replaced: let the function follow its signal`;
+      host.clock.after(this.settings.graceMs, () => host.exit(this.failure));
+    }
+    this.stop();
+  }
+
+  private addResult(result: CallResult): void {
+    this.unacknowledged.set(result.sequence, result);
+    this.unsent.push(result);
+    this.requestReport();
+  }
+
+  private requestReport(): void {
+    if (this.isReportDue) return;
+    this.isReportDue = true;
+    this.host.requestFlush();
+  }
+
+  private observe(sequence: number): RunningCall['observed'] {
+    const call = this.running.get(sequence);
+    if (call === undefined) return undefined;
+    this.changed.add(call);
+    this.scheduleUpdates();
+    call.observed ??= {};
+    return call.observed;
+  }
+
+  private scheduleUpdates(): void {
+    this.updateTimer ??= this.host.clock.after(UPDATE_INTERVAL_MS, () => {
+      this.updateTimer = undefined;
+      if (this.connection?.isCongested() === false) this.sendUpdates(this.connection);
+      if (this.changed.size > 0) this.scheduleUpdates();
+    });
+  }
+
+  private sendUpdates(connection: AgentConnection): void {
+    const updates: CallUpdate[] = [];
+    let bytes = 0;
+    for (const call of this.changed) {
+      if (bytes > UPDATE_BYTES_MAX) break;
+      this.changed.delete(call);
+      updates.push(toUpdate(call));
+      bytes += measureEntry(updates.at(-1)!);
+    }
+    if (updates.length === 0) return;
+    for (const part of splitReport({ results: [], updates })) connection.send(part);
+  }
+
+  private exitIfDone(): void {
+    if (!this.isStopping || this.isReportDue || this.running.size > this.stuck.size) return;
+    const { host, connection } = this;
+    if (this.unacknowledged.size === 0) host.exit(this.failure);
+    // Until an agent has the results, an exit would lose them. The grace period bounds this wait.
+    else if (connection !== undefined)
+      this.exitTimer ??= host.clock.after(ACKNOWLEDGEMENT_WAIT_MS, () => {
+        this.exitTimer = undefined;
+        if (connection.isCongested()) this.exitIfDone();
+        else host.exit(this.failure);
+      });
+  }
+}
+
+function toUpdate({ assignment: { sequence }, observed }: RunningCall): CallUpdate {
+  const { progress, stdout, stderr } = observed!;
+  return {
+    sequence,
+    ...(progress !== undefined && { progress }),
+    ...(stdout && { stdout: stdout.read() }),
+    ...(stderr && { stderr: stderr.read() }),
+  };
+}
