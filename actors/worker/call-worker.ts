@@ -66,8 +66,10 @@ interface RunningCall {
   readonly assignment: Assignment;
   readonly startedAtMs: number;
   readonly monotonicStartMs: number;
-  /** For its time limit, and after an abort for its grace period. */
-  timer: Timer | undefined;
+  /** For its time limit, and then for its grace period. */
+  limitTimer: Timer | undefined;
+  /** For its grace period after a kill. */
+  killTimer: Timer | undefined;
   abortCause: AbortCause | undefined;
   observed: { progress?: string; stdout?: OutputTail; stderr?: OutputTail } | undefined;
 }
@@ -108,10 +110,13 @@ export class CallWorker {
     this.exitTimer?.cancel();
     this.exitTimer = undefined;
     if (this.unsent.length > 0) this.requestReport();
+    this.repeatUpdates();
   }
 
   receive(order: WorkerOrder): void {
     const { assignments, aborted } = order;
+    // The master stores no update by itself, so a new leader lacks them.
+    if (order.epoch !== this.epoch) this.repeatUpdates();
     this.epoch = order.epoch;
     if (order.refusal !== undefined) {
       this.host.exit(`the cluster has refused the functions: ${order.refusal}`);
@@ -122,7 +127,7 @@ export class CallWorker {
       this.host.onAccepted();
     }
     this.acknowledge(order);
-    for (const sequence of aborted) this.abort(this.running.get(sequence), 'aborted');
+    for (const sequence of aborted) this.kill(this.running.get(sequence));
     if (order.after <= this.received) this.accept(assignments, new Set(aborted));
     this.isDeclarationDue ||= order.needsDeclaration === true;
     if (order.isPoll) this.requestReport();
@@ -147,7 +152,8 @@ export class CallWorker {
   end(sequence: number, ending: CallEnding): void {
     const call = this.running.get(sequence)!;
     const { startedAtMs, abortCause } = call;
-    call.timer?.cancel();
+    call.limitTimer?.cancel();
+    call.killTimer?.cancel();
     this.running.delete(sequence);
     this.stuck.delete(call);
     this.changed.delete(call);
@@ -213,22 +219,36 @@ export class CallWorker {
       assignment,
       startedAtMs,
       monotonicStartMs: host.clock.monotonicMs(),
-      timer: undefined,
+      limitTimer: undefined,
+      killTimer: undefined,
       abortCause: undefined,
       observed: undefined,
     };
     host.recordStarted(sequence);
     this.running.set(sequence, call);
     if (timeoutMs !== undefined)
-      call.timer = host.clock.after(timeoutMs, () => this.abort(call, 'timedOut'));
+      call.limitTimer = host.clock.after(timeoutMs, () => this.expire(call));
     host.start(assignment);
   }
 
-  private abort(call: RunningCall | undefined, cause: AbortCause): void {
-    if (call === undefined || call.abortCause !== undefined) return;
+  /** If the function ignores this, the master stops the worker: a kill may name its own grace period. */
+  private kill(call: RunningCall | undefined): void {
+    if (call === undefined || call.killTimer !== undefined) return;
+    call.killTimer = this.host.clock.after(call.assignment.graceMs, () => {
+      this.stuck.add(call);
+      this.exitIfDone();
+    });
+    this.abort(call, 'aborted');
+  }
+
+  private expire(call: RunningCall): void {
+    call.limitTimer = this.host.clock.after(call.assignment.graceMs, () => this.abandon(call));
+    this.abort(call, 'timedOut');
+  }
+
+  private abort(call: RunningCall, cause: AbortCause): void {
+    if (call.abortCause !== undefined) return;
     call.abortCause = cause;
-    call.timer?.cancel();
-    call.timer = this.host.clock.after(call.assignment.graceMs, () => this.abandon(call));
     this.host.abort(call.assignment.sequence, cause);
   }
 
@@ -239,8 +259,7 @@ export class CallWorker {
     this.stuck.add(call);
     if (call.abortCause === 'timedOut') host.recordTimedOut(sequence);
     if (this.failure === undefined) {
-      const event = call.abortCause === 'timedOut' ? 'its time limit' : 'its kill';
-      this.failure = `call ${number} of the function "${name}" has not ended ${graceMs / 1000} s after ${event}, so this worker is replaced: let the function follow its signal`;
+      this.failure = `call ${number} of the function "${name}" has not ended ${graceMs / 1000} s after its time limit, so this worker is replaced: let the function follow its signal`;
       host.clock.after(this.settings.graceMs, () => host.exit(this.failure));
     }
     this.stop();
@@ -265,6 +284,10 @@ export class CallWorker {
     this.scheduleUpdates();
     call.observed ??= {};
     return call.observed;
+  }
+
+  private repeatUpdates(): void {
+    for (const [sequence, { observed }] of this.running) if (observed) this.observe(sequence);
   }
 
   private scheduleUpdates(): void {

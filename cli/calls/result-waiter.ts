@@ -38,13 +38,14 @@ export class ResultWaiter {
 
   /** `id` may be a task's number. Rejects with TIMEOUT, NO_TASK or the signal's reason. */
   wait(id: string, { signal, timeoutSeconds }: ResultOptions = {}): Promise<TaskSummary> {
+    if (timeoutSeconds === 0)
+      return awaitAbortable(signal, (resolve, reject) => this.check(id).then(resolve, reject));
     if (signal === undefined && timeoutSeconds === undefined)
       return new Promise((resolve, reject) => this.add(id, { resolve, reject }));
     let cleanUp: (() => void) | undefined;
     return awaitAbortable<TaskSummary>(signal, (resolve, reject) => {
       const waiter = { resolve, reject };
-      const expire = () =>
-        reject(new MesozooError('TIMEOUT', `call ${id} has not ended within ${timeoutSeconds} s`));
+      const expire = () => reject(createTimeoutError(id, timeoutSeconds!));
       const timer =
         timeoutSeconds === undefined ? undefined : systemClock.after(timeoutSeconds * 1000, expire);
       this.add(id, waiter);
@@ -54,6 +55,13 @@ export class ResultWaiter {
         if (others !== undefined) this.waiters.set(id, others);
       };
     }).finally(() => cleanUp?.());
+  }
+
+  private async check(id: string): Promise<TaskSummary> {
+    const request = { taskIds: [id], timeoutSeconds: 0 };
+    const reply = await this.read(({ call }) => call('task.wait', request, { hasLongReply: true }));
+    if (!reply.ended) throw createTimeoutError(id, 0);
+    return reply.tasks[0]!;
   }
 
   private add(id: string, waiter: Waiter): void {
@@ -163,4 +171,8 @@ export class ResultWaiter {
     this.waiters.delete(id);
     return waiters;
   }
+}
+
+function createTimeoutError(id: string, timeoutSeconds: number): MesozooError {
+  return new MesozooError('TIMEOUT', `call ${id} has not ended within ${timeoutSeconds} s`);
 }
