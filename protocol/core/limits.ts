@@ -244,10 +244,10 @@ export const limits = {
   /** The calls of one `task.submitCalls`, and their inputs as JSON. They are committed together. */
   callsPerRequest: 500,
   callRequestInputBytes: 384 * 1024,
-  /** Ended calls that wait for the history: more than end while it waits for a master that is gone. */
-  callsEnded: 250_000,
+  /** Ended calls that wait for the history, as JSON. A small one takes 600 bytes. */
+  callBytesEnded: 192 * 1024 * 1024,
   /** The same, while the history cannot be written. */
-  callsEndedWithoutHistory: 10_000,
+  callBytesEndedWithoutHistory: 16 * 1024 * 1024,
   /** How long an ended call is kept, unless its function has a shorter time. */
   callRetentionSeconds: 86_400,
   /** Longer than a client repeats a request. */

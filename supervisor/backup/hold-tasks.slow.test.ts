@@ -2,6 +2,8 @@
 import { expect, test } from 'vitest';
 import { successor } from '#actors/coord/znodes/snapshot/snapshot.ts';
 import { toImage, znodeStates } from '#actors/coord/znodes/state-machine.ts';
+import { CallCluster } from '#actors/framework/tasks/calls/testing/call-cluster.ts';
+import { MemoryHistory } from '#actors/framework/tasks/history/memory-store.ts';
 import { SmallCluster } from '#actors/master/testing/small-cluster.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
@@ -44,7 +46,10 @@ function restore(from: SmallCluster, { keepsAgents = false, afterMs = 60_000 } =
   const count = holdUnfinishedTasks(image, cluster.world.clock.wallMs(), { keepsAgents });
   for (let node = tree.find('/'); node !== undefined; node = successor(node))
     if (!cluster.coord.nodes.has(node.path))
-      cluster.coord.write('create', { path: node.path, data: Buffer.from(node.data).toString() });
+      cluster.coord.write('create', {
+        path: node.path,
+        data: node.data,
+      });
   return { count, cluster };
 }
 
@@ -152,4 +157,38 @@ test('a damaged record does not stop a restore, and a second restore holds the s
   const first = restore(cluster);
   start(first.cluster);
   expect([first.count, restore(first.cluster).count]).toEqual([1, 1]);
+});
+
+test('a restore holds the unfinished calls, and keeps the results and numbers in its history', () => {
+  let world: SmallCluster['world'];
+  const history = new MemoryHistory((run) => world.clock.after(0, run));
+  const before = new CallCluster({ history });
+  world = before.world;
+  const worker = before.addWorker({ concurrency: 1 });
+  const ended = before.call({ input: 'kept' });
+  before.run(5_000);
+  worker.run = () => undefined;
+  const unfinished = [before.call(), before.call()];
+  before.run(1_000);
+  const { cluster } = restore(before);
+  // A backup copies the history after the tree.
+  worker.run = () => ({});
+  worker.finish(unfinished[0]!);
+  const later = before.call({ input: 'later' });
+  before.run(5_000);
+
+  world = cluster.world;
+  const master = cluster.master('m1', { history });
+  cluster.lead(master);
+  cluster.run(120_000);
+  expect(unfinished.map((id) => cluster.get(id).holdCause)).toEqual(['restore', 'restore']);
+  expect(cluster.get(ended).attempt!.result).toBe('kept');
+  const added = cluster.ask('task.submit', { function: 'echo' });
+  expect(added.number).toBe(cluster.get(later).number + 1);
+  cluster.failOver(master);
+  const ids = [...unfinished, added.taskId as string];
+  expect(ids.map((id) => cluster.get(id).holdCause)).toEqual(['restore', 'restore', undefined]);
+  cluster.ask('task.bulk', { do: 'release', cause: 'restore', kind: 'call' });
+  expect(ids.map((id) => cluster.get(id).state)).toEqual(ids.map(() => 'TASK_QUEUED'));
+  expect(cluster.crashes).toEqual([]);
 });

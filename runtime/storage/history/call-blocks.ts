@@ -17,9 +17,13 @@ const FORMAT = 3;
 const SCHEMA = `
   CREATE TABLE call_headers (slot INTEGER PRIMARY KEY, id UNIQUE, epoch, serial, crc, dataBytes, header, keys);
   CREATE INDEX call_headers_by_serial ON call_headers (epoch, serial, id);
-  CREATE TABLE call_data (slot INTEGER PRIMARY KEY, crc, data);
+  CREATE TABLE call_data (slot INTEGER PRIMARY KEY, dataCrc, data);
   CREATE TABLE call_totals AS SELECT 0 AS pages;
   PRAGMA user_version = ${FORMAT};`;
+/** `node:sqlite` throws for an integer above 2⁵³, which damage can make of any number. */
+const HEADER = `slot, id, header, keys, ${['epoch', 'serial', 'crc', 'dataBytes'].map(
+  (name) => `CAST(${name} AS REAL) AS ${name}`,
+)}`;
 const BLOCKS_PER_SCRUB = 20;
 
 interface HeaderRow extends Omit<BlockRecord, 'data'> {
@@ -48,7 +52,7 @@ export class CallBlocks {
 
   list(after: number, limit: number): ListedBlock[] {
     if (!this.exist) return [];
-    const page = 'SELECT * FROM call_headers WHERE slot > ? ORDER BY slot LIMIT ?';
+    const page = `SELECT ${HEADER} FROM call_headers WHERE slot > ? ORDER BY slot LIMIT ?`;
     return this.connection.rows<HeaderRow>(page, after, limit).map((row) => {
       if (isIntact(row)) return { slot: row.slot, id: row.id, block: row };
       // The damage may be in the id, by which a peer finds its copy. The index has it too.
@@ -62,7 +66,7 @@ export class CallBlocks {
   /** Throws DamagedRecordError. */
   get(id: string): BlockRecord | undefined {
     if (!this.exist) return undefined;
-    const select = `SELECT call_headers.*, call_data.crc AS dataCrc, data
+    const select = `SELECT ${HEADER}, CAST(dataCrc AS REAL) AS dataCrc, data
       FROM call_headers LEFT JOIN call_data USING (slot) WHERE id = ?`;
     const [row] = this.connection.rows<HeaderRow & BlockRecord & { dataCrc: number }>(select, id);
     if (row === undefined) return undefined;
@@ -73,10 +77,18 @@ export class CallBlocks {
   }
 
   /** Verifies the next blocks after a slot. `last` is undefined at the end. */
-  scrub(after: number): { readonly last: number | undefined; readonly damaged: string[] } {
+  scrub(after: number): { last: number | undefined; damaged: string[]; hasDamagedIndex: boolean } {
     const page = this.list(after, BLOCKS_PER_SCRUB);
-    const damaged = page.filter(({ id }) => this.isDamaged(id)).map(({ id }) => id);
-    return { last: page.at(-1)?.slot, damaged };
+    const damaged: string[] = [];
+    let hasDamagedIndex = false;
+    for (const { id } of page)
+      try {
+        if (this.get(id) === undefined) hasDamagedIndex = true;
+      } catch (error) {
+        if (!(error instanceof DamagedRecordError)) throw error;
+        damaged.push(id);
+      }
+    return { last: page.at(-1)?.slot, damaged, hasDamagedIndex };
   }
 
   apply({ blocks = [], deletedBlocks = [] }: HistoryChange): void {
@@ -109,15 +121,6 @@ export class CallBlocks {
     if (this.list(slot - 1, 1)[0]?.block === undefined) connection.exec('REINDEX call_headers');
     connection.sql('DELETE FROM call_data WHERE slot = ?').run(slot);
     connection.sql('DELETE FROM call_headers WHERE slot = ?').run(slot);
-  }
-
-  private isDamaged(id: string): boolean {
-    try {
-      return this.get(id) === undefined;
-    } catch (error) {
-      if (error instanceof DamagedRecordError) return true;
-      throw error;
-    }
   }
 
   /** Without the pointer maps of `auto_vacuum`, which go only at a commit, and belong to no table. */

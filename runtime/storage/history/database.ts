@@ -221,6 +221,7 @@ export class HistoryDatabase {
     const { connection, tables } = this;
     const { watermark, nowMs } = change;
     if (rebuildsIndexes) connection.exec('REINDEX tasks; REINDEX compacted');
+    if (rebuildsIndexes && tables.calls.exist) connection.exec('REINDEX call_headers');
     if (rebuildsIndexes || !hasSpans(connection))
       for (const table of TASK_TABLES) buildSpans(connection, table);
     // From this commit on, release 1.3 refuses the file. It would not see the compacted records.

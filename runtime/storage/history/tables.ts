@@ -169,9 +169,8 @@ export class SqliteTables implements Tables<Row> {
   }
 
   private scrubCalls(after: number): ScrubStep {
-    const { last, damaged } = this.calls.scrub(after);
-    const cursor = last === undefined ? undefined : CALLS_CURSOR + last;
-    return { last: cursor, damaged, hasDamagedIndex: false };
+    const { last, ...found } = this.calls.scrub(after);
+    return { ...found, last: last === undefined ? undefined : CALLS_CURSOR + last };
   }
 
   /** Returns the rowids of the selected tasks that an index does not have as they are. */

@@ -126,7 +126,12 @@ export class ArchivedCalls {
     const cached = this.cache.get(block);
     if (cached !== undefined) return cached;
     const record = this.store.getBlock(block.id);
-    if (record === undefined) return undefined;
+    if (record === undefined && block.isExpired) return undefined;
+    if (record === undefined)
+      throw new MesozooError(
+        'NO_HISTORY',
+        `the history's record ${block.id} of calls is missing: check the leading master's disk`,
+      );
     try {
       const rows = new CallRows(record.data, this.seal);
       this.cache.set(block, rows);

@@ -31,6 +31,8 @@ export interface Block extends BlockHeader {
   readonly handle: number;
   readonly keyCount: number;
   readonly bytes: number;
+  /** It is being deleted, so the store may lack it already. */
+  isExpired: boolean;
 }
 
 /** Blocks that have arrived together. They have similar numbers, so a search skips most groups. */
@@ -90,7 +92,17 @@ export class BlockIndex {
     const keyCount = keys.length / FINGERPRINT_BYTES;
     const bytes = RECORD_OVERHEAD_BYTES + stored.header.length + dataBytes + keyCount * KEY_BYTES;
     const handle = ++this.lastHandle;
-    const block = { ...header, values, id, epoch, serial, handle, keyCount, bytes };
+    const block = {
+      ...header,
+      values,
+      id,
+      epoch,
+      serial,
+      handle,
+      keyCount,
+      bytes,
+      isExpired: false,
+    };
     this.byId.set(id, block);
     this.byHandle.set(handle, block);
     this.keys.add(keys, handle);
@@ -114,16 +126,18 @@ export class BlockIndex {
     this.keys.sweep();
   }
 
-  /** Returns the ids of some blocks whose time is over, and of which no call is in `live`. */
-  listExpired(nowMs: number, live: NumberRanges): string[] {
+  /** Selects some blocks whose time is over and of which no call is in `live`, and returns their ids. */
+  expire(nowMs: number, live: NumberRanges): string[] {
     this.tryLoad();
     const ids: string[] = [];
     let bytes = 0;
-    for (const { id, untilMs, numbers, bytes: size } of this.byId.values()) {
+    for (const block of this.byId.values()) {
+      const { untilMs, numbers } = block;
       if (untilMs >= nowMs || bytes >= EXPIRED_BYTES_MAX) continue;
       if (live.some(([first, last]) => listNumbers(numbers, { first, last }).length > 0)) continue;
-      ids.push(id);
-      bytes += size;
+      block.isExpired = true;
+      ids.push(block.id);
+      bytes += block.bytes;
     }
     return ids;
   }

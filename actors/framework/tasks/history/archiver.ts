@@ -84,9 +84,9 @@ export class Archiver {
     this.serial = getWatermark(deps.replica.status(), deps.bundled.epoch);
   }
 
-  /** The number of ended calls that wait only for the history. */
-  get callBacklog(): number {
-    return this.deps.taskStore.endedCalls.size - this.callSelector.pinned;
+  /** About the size of the ended calls that wait only for the history, as JSON. */
+  get callBacklogBytes(): number {
+    return this.deps.segments.endedLength - this.callSelector.pinnedLength;
   }
 
   tick(): void {

@@ -16,6 +16,9 @@ import { canArchive } from './retention.ts';
 const BATCH_CALLS_MAX = 16 * BLOCK_CALLS;
 /** In characters, before compression. */
 const BATCH_LENGTH_MAX = 16 * 1024 * 1024;
+/** A step takes about 5 ms. With less, the turns of a busy leader would end more calls than that. */
+const STEP_LENGTH = 1024 * 1024;
+const BLOCK_LENGTH_MIN = 16 * 1024;
 /**
  * A block costs about as much as 30 calls, and a sync on every master. So fewer calls than this
  * wait for others, except in one batch for each interval, of which a few can be saved up.
@@ -31,8 +34,8 @@ export interface DueCalls {
 }
 
 export class CallSelector {
-  /** How many of the ended calls were pinned at the last selection. */
-  pinned = 0;
+  /** The `endedLength` of the calls that were pinned at the last selection. */
+  pinnedLength = 0;
   /** The monotonic time at which the whole burst is available again. */
   private restedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -40,10 +43,10 @@ export class CallSelector {
     const byKey = new Map<string, Call[]>();
     let group: Call[] = [];
     let count = 0;
-    this.pinned = 0;
+    this.pinnedLength = 0;
     for (const task of ended) {
       if (!canArchive(task)) {
-        this.pinned += 1;
+        this.pinnedLength += task.call.endedLength ?? 0;
         continue;
       }
       const [first] = group;
@@ -67,7 +70,7 @@ export class CallSelector {
 }
 
 /**
- * Encodes one block in each step, without the calls that are `excluded` by then. Stops early if the
+ * Encodes the blocks in steps, without the calls that are `excluded` by then. Stops early if the
  * calls are large, and then returns `more`.
  */
 export function* encodeBlocks(
@@ -77,17 +80,21 @@ export function* encodeBlocks(
 ): Steps<{ readonly blocks: EncodedBlock[]; readonly more: boolean }> {
   const context = { seal, random: ports.random, nowMs: getTrustedClock(ports).stampMs() };
   const blocks: EncodedBlock[] = [];
-  let length = 0;
+  let [length, yieldAt] = [0, STEP_LENGTH];
   for (const group of groups) {
     let rest = group.toSorted((a, b) => a.order - b.order);
-    for (; ; yield) {
+    for (;;) {
       if (excluded.size > 0) rest = rest.filter((task) => !excluded.has(task));
       if (rest.length === 0) break;
       if (length >= BATCH_LENGTH_MAX) return { blocks, more: true };
       const block = encodeBlock(rest, context);
       blocks.push(block);
-      length += block.length;
       rest = rest.slice(block.calls.length);
+      // A block takes time however small it is.
+      length += Math.max(block.length, BLOCK_LENGTH_MIN);
+      if (length < yieldAt) continue;
+      yieldAt = length + STEP_LENGTH;
+      yield;
     }
   }
   return { blocks, more: false };

@@ -3,7 +3,9 @@
 import { type Holder, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
 import { createMasterWarning, type Problem } from '#protocol/cluster/problems.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { formatMebibytes } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
+import { MIB } from '#protocol/core/units.ts';
 import type { Archiver } from './archiver.ts';
 import type { HistoryReplica } from './replica.ts';
 
@@ -12,7 +14,7 @@ const REMEDY =
 
 export class CallStoreLimit {
   private readonly replica: HistoryReplica;
-  private readonly archiver: Pick<Archiver, 'callBacklog'>;
+  private readonly archiver: Pick<Archiver, 'callBacklogBytes'>;
   private readonly getHolder: (owner: string) => Holder;
   private readonly limit: SharedLimit;
 
@@ -54,17 +56,17 @@ export class CallStoreLimit {
   }
 
   private describeBacklog() {
-    const { callBacklog } = this.archiver;
-    if (callBacklog < limits.callsEndedWithoutHistory) return undefined;
+    const { callBacklogBytes: bytes } = this.archiver;
+    if (bytes < limits.callBytesEndedWithoutHistory) return undefined;
     const { writeError } = this.replica;
-    const prefix = `new calls are refused, because ${callBacklog} ended ones wait for the history`;
+    const prefix = `new calls are refused, because ${formatMebibytes(bytes / MIB)} of ended ones wait for the history`;
     if (writeError !== undefined)
       return {
         code: 'NO_HISTORY',
         message: `${prefix}, which the leading master cannot write (${writeError})`,
         remedy: 'free space on its disk, or repair it',
       } as const;
-    if (callBacklog < limits.callsEnded) return undefined;
+    if (bytes < limits.callBytesEnded) return undefined;
     return {
       code: 'TOO_MANY_REQUESTS',
       message: prefix,

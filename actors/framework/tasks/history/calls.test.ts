@@ -152,3 +152,60 @@ test('a full store refuses new calls until some expire, and deletes none early',
   cluster.run(40_000);
   expect(getCode('task.submit', { function: 'echo' })).toBeUndefined();
 });
+
+test('while the history cannot be written, ended calls stay, and too many refuse new ones', () => {
+  start();
+  cluster.first.history.isFull = true;
+  const input = 'x'.repeat(100_000);
+  const ids = range(85).map(() => cluster.call({ input }));
+  cluster.run(3000);
+  expect(cluster.refusal('task.submit', { function: 'echo' })).toMatchObject({
+    code: 'NO_HISTORY',
+    message: expect.stringContaining('free space on its disk'),
+  });
+  expect(JSON.stringify(cluster.ask('cluster.overview', {}).problems)).toContain(
+    'new calls are refused',
+  );
+  expect(cluster.countUsed()).toBe(85);
+  cluster.first.history.isFull = false;
+  cluster.archive();
+  expect(listResults([ids[0]!, cluster.call({ input: 1 })])).toEqual([input, 1]);
+});
+
+test('a task can depend on an archived call, and a pinned call stays in the tree', () => {
+  const worker = start();
+  const finished = cluster.call();
+  cluster.run(100);
+  worker.run = () => ({ outcome: 'failed', error: { name: 'Error', message: 'no' } });
+  const failed = cluster.call();
+  cluster.archive();
+  worker.run = ({ input }) => (input === undefined ? {} : undefined);
+  const dependents = [finished, failed].map((id) => cluster.call({ dependsOn: [id] }));
+  cluster.archive();
+  expect(cluster.listCallStates(dependents)).toEqual(['FINISHED', 'ERROR']);
+  const [slow, quick] = [cluster.call({ input: 1 }), cluster.call({ held: true })];
+  cluster.call({ dependsOn: [slow, quick] });
+  cluster.ask('task.release', { taskId: quick });
+  cluster.run(60_000);
+  expect(cluster.getHistory().calls!.inTree).toBe(1);
+  worker.finish(slow);
+  cluster.archive();
+  expect(cluster.countUsed()).toBe(7);
+});
+
+test('the ends of commands and calls have no gap, until a call expires', () => {
+  start();
+  cluster.host.onLaunch = ({ attemptId }) => cluster.host.finish(attemptId);
+  const { position } = cluster.ask('task.ends', {
+    timeoutSeconds: 0,
+  }) as unknown as TaskReplies['ends'];
+  const ids: string[] = [];
+  for (const name of ['echo', 'brief', 'echo']) {
+    ids.push(...cluster.callAll(range(400), { function: name }), cluster.submit({ name: 'job' }));
+    cluster.run(1000);
+  }
+  cluster.archive();
+  expect(listEnds(position)).toEqual(ids);
+  cluster.run(140_000);
+  expect(listEnds('oldest')).toEqual(ids.slice(801));
+});

@@ -128,7 +128,7 @@ export class HistoryHealth {
     const missing = this.missing([status], 'upTo') + status.oldUnfetched!;
     if (missing > 0)
       texts.push({
-        message: `the leading master lacks a part of the history, up to ${missing} tasks`,
+        message: `the leading master lacks a part of the history, up to ${missing} tasks or blocks of calls`,
         remedy: this.isBeingFetched('upTo') ? 'wait while it is being fetched' : REMEDY,
       });
     if (dropped > 0 && status.writeError !== undefined)

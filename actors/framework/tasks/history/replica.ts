@@ -257,7 +257,7 @@ export class HistoryReplica {
     const nowMs = this.getPruningMs();
     if (nowMs === 0 || this.writes.length > 1) return;
     this.expireBlocksAtMs = this.nowMs + BLOCK_EXPIRY_MS;
-    const deletedBlocks = this.blocks.listExpired(nowMs, this.use.live ?? this.use.inUse);
+    const deletedBlocks = this.blocks.expire(nowMs, this.use.live ?? this.use.inUse);
     if (deletedBlocks.length === 0) return;
     // More may have expired than one write deletes.
     const saved: SaveCallback = (failure) => {

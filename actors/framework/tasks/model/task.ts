@@ -82,6 +82,8 @@ export interface CallState {
   /** The segment with its latest full row, and that row's length. Undefined until it is written. */
   segment: Segment | undefined;
   storedLength: number;
+  /** Set once its end is written: about the length of its input and its last row. */
+  endedLength?: number;
   /** It was submitted together with the previous call, and must be committed with it. */
   readonly continuesRequest?: boolean;
 }

@@ -33,6 +33,8 @@ export interface SegmentLogDeps {
 }
 
 export class SegmentLog {
+  /** The sum of the calls' `endedLength`. */
+  endedLength = 0;
   private readonly deps: SegmentLogDeps;
   /** Oldest first. */
   private readonly segments: Segment[] = [];
@@ -65,6 +67,7 @@ export class SegmentLog {
     segment.numbers.push(task.order);
     segment.neededRows += 1;
     this.allowedLength += getAllowance(task);
+    this.countEnded(task, storedLength);
   }
 
   /** Encodes the calls now, in this order. The result must be written in the order of the calls. */
@@ -77,7 +80,8 @@ export class SegmentLog {
         const task = tasks[next]!;
         const isFilled = encoder.length >= SEGMENT_LENGTH || rows >= limits.callsPerRequest;
         if (isFilled && !(task.call.continuesRequest && task.call.segment === undefined)) break;
-        if (!isFull && task.call.segment !== undefined) encoder.addRow(task, false);
+        if (!isFull && task.call.segment !== undefined)
+          this.countEnded(task, encoder.addRow(task, false) + (task.call.input?.length ?? 0));
         else this.place(task, segment, encoder.addRow(task, true));
       }
       groups.push(this.finish(segment, encoder, acl));
@@ -140,6 +144,13 @@ export class SegmentLog {
     segment.neededRows -= 1;
     task.call.segment = undefined;
     this.allowedLength -= getAllowance(task);
+    this.countEnded(task, 0);
+  }
+
+  private countEnded({ call, chart }: Call, length: number): void {
+    const endedLength = chart.isFinal ? length : 0;
+    this.endedLength += endedLength - (call.endedLength ?? 0);
+    call.endedLength = endedLength;
   }
 
   private finish(segment: Segment, encoder: CallEncoder, acl: AclEntry[]): Write[] {

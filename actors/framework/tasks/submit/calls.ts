@@ -83,6 +83,7 @@ export class CallSubmitter {
           input: inputs[index],
           segment: undefined,
           storedLength: 0,
+          endedLength: 0,
           continuesRequest: index > 0,
         },
         // A hold that the owner has asked for is not released with those of the cluster.
