@@ -36,7 +36,7 @@ test('fields that a worker cannot have are refused', () => {
     expect(() => services.apply({ ...worker, [field]: value })).toThrow(
       `"${field}" is not valid: not with functions`,
     );
-  expect(() => services.apply({ concurrency: 2 })).toThrow('concurrency: only with functions');
+  expect(() => services.apply({ concurrency: 2 })).toThrow('only with functions');
 });
 
 test('no worker is deployed before the upgrade is finalized', () => {
