@@ -88,6 +88,7 @@ export const benchmarks: readonly Benchmark[] = [
     file: 'python/main.ts',
     measures: "Python's executor, beside submitit on Slurm and HyperQueue",
   },
+  { name: 'calls', file: 'calls/main.ts', measures: 'Calls of functions, beside BullMQ' },
   {
     name: 'python-pool',
     file: 'python/pool.ts',

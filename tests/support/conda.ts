@@ -11,6 +11,7 @@ const versions = {
   caddy: '2.11.2',
   nomad: '1.11.3',
   podman: '5.8.2',
+  'redis-server': '8.8.0',
   traefik: '3.7.1',
   mpirun: '5.0.11',
   kubectl: '1.34.3',
