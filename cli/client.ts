@@ -56,6 +56,16 @@ import { watchTaskEvents } from './tasks/task-events.ts';
 /** A loop that is this far behind stops the reading of a task's output. */
 const UNREAD_ITEMS_MAX = 8;
 
+export {
+  type CommandOutput,
+  defineWorkflow,
+  fromCommand,
+  fromFunction,
+  fromWorkflow,
+  type StepOptions,
+  type WorkflowDefinition,
+  type WorkflowSettings,
+} from '#actors/shared/workflows/definition.ts';
 export type { ErrorCode } from '#protocol/core/errors.ts';
 export type {
   CallContext,

@@ -48,6 +48,12 @@ export const taskMachine = setup({
       | { type: 'ATTEMPT_DRAINED' }
       /** An attempt that was given up with its agent has succeeded, and no later one has started. */
       | { type: 'LOST_ATTEMPT_FINISHED' }
+      /** The run of a workflow has ended a transition, in whatever way. */
+      | { type: 'ATTEMPT_YIELDED' }
+      /** An idle run has an event, a timer that is due, or a step that has ended. */
+      | { type: 'TRIGGERED' }
+      /** The machine of a run has reached its final state, and all its steps have ended. */
+      | { type: 'RUN_FINISHED' }
       | { type: 'AGENT_LOST' }
       | { type: 'AGENT_UNREACHABLE' },
   },
@@ -127,6 +133,16 @@ export const taskMachine = setup({
             HELD: { target: 'held', actions: 'recordHold' },
           },
         },
+        /** The run of a workflow waits between two transitions, each of which is an attempt. */
+        idle: {
+          tags: 'TASK_BLOCKED',
+          on: {
+            TRIGGERED: [{ guard: 'isHeld', target: 'held' }, { target: 'queued' }],
+            RUN_FINISHED: '#task.finished',
+            HELD: { actions: 'recordHold' },
+            RELEASED: { actions: 'recordRelease' },
+          },
+        },
         /** An attempt has ended without success, and the task waits for its retry delay. */
         retrying: {
           tags: 'TASK_QUEUED',
@@ -147,6 +163,7 @@ export const taskMachine = setup({
         ATTEMPT_FINISHED: 'finished',
         ATTEMPT_FAILED: [{ guard: 'mayRetry', target: 'waiting.retrying' }, { target: 'failed' }],
         ATTEMPT_FAILED_PERMANENTLY: 'failed',
+        ATTEMPT_YIELDED: { target: 'waiting.idle', actions: 'refundAttempt' },
         ATTEMPT_KILLED: [{ guard: 'mayRetry', target: 'waiting.retrying' }, { target: 'killed' }],
         ATTEMPT_LOST: [{ guard: 'mayRetry', target: 'waiting.retrying' }, { target: 'lost' }],
         // The agent has rejected the launch, for example because it is stopping. Nothing has run,

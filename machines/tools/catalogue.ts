@@ -233,6 +233,9 @@ export const charts: readonly Chart[] = [
         'the attempt was lost with its host, or to its host’s lack of memory, and the task may be requeued; the attempt does not count against its retries',
       LAUNCHED: 'the allocator has placed the task on an agent, and the launch is committed',
       RETRY_DUE: 'the delay before the next attempt has elapsed',
+      ATTEMPT_YIELDED: 'the run of a workflow has ended a transition, in whatever way',
+      TRIGGERED: 'an idle run has an event, a timer that is due, or a step that has ended',
+      RUN_FINISHED: 'the machine of a run has reached its final state, and its steps have ended',
       LOST_ATTEMPT_FINISHED:
         'an attempt that was given up with its agent has succeeded, and no later one has started',
       KILL_REQUESTED: 'a kill has been requested',

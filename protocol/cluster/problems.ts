@@ -19,6 +19,7 @@ export const problemCodes = {
   LEAVE_WAITING: 'A leaving host has volumes that must be moved or given up.',
   TASK_HELD: 'A task was lost too often, or may have run already, and waits for its release.',
   TASK_UNREACHABLE: 'Tasks wait for an unreachable agent, until it returns or somebody decides.',
+  RUN_STOPPED: 'An error has stopped runs of a workflow, which wait to be retried.',
   SERVICE_DEGRADED: 'A service lacks ready instances, is in a crash loop or has failed.',
   DEPLOYMENT_FAILED: "A service's latest deployment has failed in the last hour.",
   DEPLOYMENT_WAITING: 'A deployment awaits its promotion, or cannot start its instances.',

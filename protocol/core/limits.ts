@@ -252,6 +252,16 @@ export const limits = {
   callRetentionSeconds: 86_400,
   /** Longer than a client repeats a request. */
   callRetentionSecondsMin: 120,
+  /** A run of a workflow is a call, whose record has all of these at once, as JSON. */
+  runInputBytes: 64 * 1024,
+  /** The result of one transition: the context, the inputs of new steps, and the output. */
+  runStateBytes: 128 * 1024,
+  runEventBytes: 32 * 1024,
+  /** The events of a run that wait for their transitions. */
+  runPendingBytes: 96 * 1024,
+  keysPerRun: 1000,
+  /** A run keeps this many of its last transitions, for inspection. */
+  transitionsPerRun: 100,
   callsPerWorker: 10_000,
   functionsPerWorker: 1000,
   workerDeclarationBytes: 256 * 1024,

@@ -129,6 +129,10 @@ const repeatable: {
   'volume.grow': true,
   'volume.list': true,
   'volume.move': true,
+  'workflow.describe': true,
+  'workflow.get': true,
+  'workflow.list': true,
+  'workflow.start': true,
   'znode.acl.get': true,
   'znode.children': true,
   'znode.exists': true,
@@ -143,6 +147,7 @@ const repeatable: {
   'service.rollback': hasKey,
   'task.retry': hasKey,
   'task.submit': hasKey,
+  'workflow.send': hasKey,
   'task.bulk': (request) => request.do !== 'retry' || hasKey(request),
   // A streamed command starts only after its client has attached.
   'task.exec': ({ stream }) => stream === true,

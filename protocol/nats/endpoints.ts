@@ -23,10 +23,12 @@ import { sourceEndpoints } from '../sources/source-api.ts';
 import { callEndpoints } from '../tasks/calls/call-api.ts';
 import { cronEndpoints } from '../tasks/cron-api.ts';
 import { agentInputEndpoints, taskEndpoints } from '../tasks/task-api.ts';
+import { workflowEndpoints } from '../workflows/workflow-api.ts';
 
 export const masterEndpoints = {
   ...taskEndpoints,
   ...callEndpoints,
+  ...workflowEndpoints,
   ...cronEndpoints,
   ...serviceEndpoints,
   ...configEndpoints,

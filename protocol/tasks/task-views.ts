@@ -212,6 +212,7 @@ export interface ExplainReply {
     | 'retry'
     | 'throttle'
     | 'worker'
+    | 'event'
     | 'queue'
     | 'agent'
     | 'end';

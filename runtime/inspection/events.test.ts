@@ -1,4 +1,5 @@
 /** Checks the published events against the types and the receiver of `@statelyai/inspect`. */
+
 import { readFileSync } from 'node:fs';
 import type {
   StatelyActorEvent,
@@ -15,6 +16,7 @@ import {
   getInitialSnapshot,
   setup,
 } from 'xstate';
+import { serializeDefinition } from '#actors/shared/machine-definition.ts';
 import { charts } from '#machines/tools/catalogue.ts';
 import type {
   ActorEvent,
@@ -23,13 +25,7 @@ import type {
   SnapshotEvent,
 } from '#protocol/cluster/inspection-api.ts';
 import { limits } from '#protocol/core/limits.ts';
-import {
-  type ActorCapture,
-  EventBuilder,
-  encodeEvent,
-  STATELY_INSPECT_VERSION,
-  serializeDefinition,
-} from './events.ts';
+import { type ActorCapture, EventBuilder, encodeEvent, STATELY_INSPECT_VERSION } from './events.ts';
 
 const machine = setup({ types: { context: {} as { text: string } } }).createMachine({
   id: 'thing',

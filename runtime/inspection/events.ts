@@ -2,8 +2,10 @@
  * Builds the events of `@statelyai/inspect` (see protocol/cluster/inspection-api.ts), and encodes
  * them as JSON that fits into a NATS message.
  */
+
 import type { AnyMachineSnapshot, AnyStateMachine, EventObject } from 'xstate';
 import type { InspectedActor } from '#actors/ports/inspection.ts';
+import { serializeDefinition } from '#actors/shared/machine-definition.ts';
 import type {
   ActorEvent,
   EventEvent,
@@ -155,18 +157,4 @@ function toInspectedSnapshot(
 function parseDelay(event: EventObject): { delay: string } | undefined {
   const match = /^xstate\.after\.([^.]+)\./.exec(event.type);
   return match === null ? undefined : { delay: match[1]! };
-}
-
-/**
- * Keyed by configuration, which is shared by machines that differ only in their implementations.
- */
-const definitions = new WeakMap<object, string>();
-
-export function serializeDefinition(machine: AnyStateMachine): string {
-  const config = machine.config as object;
-  return definitions.getOrInsertComputed(config, () =>
-    JSON.stringify(config, (_key, value: unknown) =>
-      typeof value === 'function' ? { type: value.name } : value,
-    ),
-  );
 }

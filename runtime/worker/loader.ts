@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { createRequire, registerHooks } from 'node:module';
 import { pathToFileURL } from 'node:url';
+import { isWorkflowDefinition } from '#actors/shared/workflows/definition.ts';
 import { isMap } from '#protocol/core/checks.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { toExactJson } from '#protocol/tasks/calls/exact-json.ts';
@@ -54,9 +55,11 @@ export async function loadFunctions(
       throw new DefinitionError(
         `there is no file ${file} in ${process.cwd()}: check "functions", and the service's "source" or "cwd"`,
       );
-    const definitions = listDefinitions(await import(urls[index]!.href));
+    const definitions = await listDefinitions(await import(urls[index]!.href), file);
     if (definitions.length === 0)
-      throw new DefinitionError(`${file} exports no function: export a result of defineFunction`);
+      throw new DefinitionError(
+        `${file} exports no function: export a result of defineFunction or defineWorkflow`,
+      );
     for (const definition of definitions) {
       const { name } = definition;
       validateDefinition(definition, file);
@@ -71,11 +74,27 @@ export async function loadFunctions(
   return functions;
 }
 
-function listDefinitions(namespace: Record<string, unknown>): FunctionDefinition[] {
+/** A workflow that is exported twice must give the same function. */
+const workflowFunctions = new WeakMap<object, FunctionDefinition | string>();
+
+async function listDefinitions(
+  namespace: Record<string, unknown>,
+  file: string,
+): Promise<FunctionDefinition[]> {
   // Node finds only some of a CommonJS module's exports by name.
   const commonJs = namespace['module.exports'];
   const exported = Object.values({ ...namespace, ...(isMap(commonJs) && commonJs) });
-  return exported.filter(isFunctionDefinition);
+  const definitions = exported.filter(isFunctionDefinition);
+  for (const workflow of exported.filter(isWorkflowDefinition)) {
+    // A worker without workflows need not load XState.
+    const { toWorkflowFunction } = await import('#actors/shared/workflows/workflow-function.ts');
+    const made = workflowFunctions.getOrInsertComputed(workflow, () =>
+      toWorkflowFunction(workflow, console.log),
+    );
+    if (typeof made === 'string') throw new DefinitionError(`${file}: ${made}`);
+    definitions.push(made);
+  }
+  return definitions;
 }
 
 /** The master validates the settings that are data. */

@@ -86,6 +86,7 @@ describe('the table of entrances', () => {
     change: `${live} ${limits} volumes gangSize`,
     schedule: 'volumes gangSize',
     scheduledRun: 'callerPermission usableRole volumes gangSize',
+    step: 'callerPermission usableRole volumes gangSize',
     service: `${limits} volumes source gangSize`,
     serviceTask: `callerPermission usableRole ${limits} volumes gangSize`,
     notification:
@@ -120,7 +121,7 @@ describe('nothing goes around the admission', () => {
   // lifecycle/ acts only on tasks that were admitted, and on the elements of admitted arrays.
   test.each([
     [/\.addNew\(|\.reopened\(/, ['lifecycle/task-lifecycle.ts']],
-    [/lifecycle\.admit\(/, ['lifecycle/arrays.ts', 'submit/submit.ts']],
+    [/lifecycle\.admit\(/, ['lifecycle/arrays.ts', 'submit/calls.ts', 'submit/submit.ts']],
     [/\.reopen(Element)?\(/, ['actions/reopen.ts', 'lifecycle/arrays.ts']],
     [/lifecycle\.change\(/, ['actions/change.ts', 'lifecycle/arrays.ts']],
     [/send\([^)]*'REQUEUE_REQUESTED'/, ['actions/kill.ts']],

@@ -58,6 +58,14 @@ const rows: readonly Row[] = [
   ['task.submit', 'submitters', request()],
   ['task.plan', 'submitters', request()],
   ['task.functions', 'everybody', {}],
+  ['workflow.start', 'submitters', { workflow: 'w', id: '1' }],
+  ['workflow.get', 'everybody', { taskId: running }],
+  ['workflow.list', 'everybody', { workflow: 'w' }],
+  ['workflow.describe', 'everybody', { workflow: 'w' }],
+  ['workflow.send', 'owner', { taskId: running, event: { type: 'GO' } }],
+  ['workflow.advance', 'owner', { taskId: running, seconds: 1 }],
+  ['workflow.retry', 'owner', { taskId: running }],
+  ['workflow.cancel', 'owner', { taskId: running }],
   ['task.submitCalls', 'submitters', { call: { function: 'f' }, calls: [{ idempotencyKey: 'k' }] }],
   ['task.submit', 'submitters', request({ dependsOn: [waiting] })],
   ...all.map((taskId): Row => ['task.get', 'everybody', { taskId }]),
@@ -272,7 +280,8 @@ describe.each(rows)('%s (%s) %j', (name, rule, payload) => {
       );
       if (user !== 'nil' && user !== 'eve') continue;
       // Host requests need a supervisor, and calls a worker, which this cluster lacks.
-      if (name !== 'host.list' && name !== 'task.submitCalls') expect(answer.error).toBeUndefined();
+      if (!/^(host\.list|task\.submitCalls|workflow\.)/.test(name))
+        expect(answer.error).toBeUndefined();
       expect(JSON.stringify(answer)).not.toMatch(new RegExp(`${SECRET}|${MESSAGE}`));
     }
   });

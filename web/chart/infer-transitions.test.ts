@@ -6,11 +6,11 @@ import {
   initialTransition,
   transition,
 } from 'xstate';
+import { serializeDefinition } from '../../actors/shared/machine-definition.ts';
 import { attemptMachine } from '../../machines/agent/attempt.ts';
 import { coordinatorMachine } from '../../machines/quorum/coordinator.ts';
 import { masterMachine } from '../../machines/scheduling/master.ts';
 import { taskMachine } from '../../machines/scheduling/task.ts';
-import { serializeDefinition } from '../../runtime/inspection/events.ts';
 import type { StateValue } from '../model/inspector-protocol.ts';
 import { everythingMachine } from '../testing/scenarios.ts';
 import { buildGraph, formatTransition } from './graph.ts';

@@ -4,6 +4,7 @@
 import ElkModule from 'elkjs/lib/elk.bundled.js';
 import { describe, expect, test } from 'vitest';
 import type { AnyStateMachine } from 'xstate';
+import { serializeDefinition } from '../../actors/shared/machine-definition.ts';
 import { agentMachine } from '../../machines/agent/agent.ts';
 import { attemptMachine } from '../../machines/agent/attempt.ts';
 import { coordinatorMachine } from '../../machines/quorum/coordinator.ts';
@@ -14,7 +15,6 @@ import { taskMachine } from '../../machines/scheduling/task.ts';
 import { deploymentMachine } from '../../machines/services/deployment.ts';
 import { instanceMachine } from '../../machines/services/instance.ts';
 import { serviceMachine } from '../../machines/services/service.ts';
-import { serializeDefinition } from '../../runtime/inspection/events.ts';
 import { scaleCases } from '../../tests/long-form.ts';
 import { findOverlaps } from '../testing/overlaps.ts';
 import { everythingMachine } from '../testing/scenarios.ts';

@@ -1,6 +1,7 @@
 /** Checks that the inspector parses a machine configuration as XState does. */
 import { describe, expect, test } from 'vitest';
 import type { AnyStateMachine } from 'xstate';
+import { serializeDefinition } from '../../actors/shared/machine-definition.ts';
 import { agentMachine } from '../../machines/agent/agent.ts';
 import { attemptMachine } from '../../machines/agent/attempt.ts';
 import { coordinatorMachine } from '../../machines/quorum/coordinator.ts';
@@ -8,7 +9,6 @@ import { frameworkMachine } from '../../machines/scheduling/framework.ts';
 import { launchMachine } from '../../machines/scheduling/launch.ts';
 import { masterMachine } from '../../machines/scheduling/master.ts';
 import { taskMachine } from '../../machines/scheduling/task.ts';
-import { serializeDefinition } from '../../runtime/inspection/events.ts';
 import type { StateDefinition } from '../model/machine-definition.ts';
 import { everythingMachine } from '../testing/scenarios.ts';
 import { readMachine } from './machine-config.ts';

@@ -9,13 +9,13 @@ import {
   initialTransition,
   transition,
 } from 'xstate';
+import { serializeDefinition } from '../../actors/shared/machine-definition.ts';
 import { agentMachine } from '../../machines/agent/agent.ts';
 import { attemptMachine } from '../../machines/agent/attempt.ts';
 import { coordinatorMachine } from '../../machines/quorum/coordinator.ts';
 import { frameworkMachine } from '../../machines/scheduling/framework.ts';
 import { masterMachine } from '../../machines/scheduling/master.ts';
 import { taskMachine } from '../../machines/scheduling/task.ts';
-import { serializeDefinition } from '../../runtime/inspection/events.ts';
 import { splitId } from '../model/history.ts';
 import type { InspectedSnapshot, InspectionEvent, LiveItem } from '../model/inspector-protocol.ts';
 

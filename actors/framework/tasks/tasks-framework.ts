@@ -39,7 +39,9 @@ import { createCronHandlers } from './api/cron-handlers.ts';
 import { createTaskHandlers } from './api/handlers.ts';
 import { createInstanceTasks } from './api/instance-tasks.ts';
 import { acceptOwnJobRequests } from './api/own-job.ts';
+import { createStepSubmitter } from './api/step-submitter.ts';
 import { acceptTaskNumbers, resolveTaskId } from './api/task-numbers.ts';
+import { createWorkflowHandlers } from './api/workflow-handlers.ts';
 import { ArchivedCalls } from './blocks/archived-calls.ts';
 import { CallDispatcher } from './calls/dispatcher.ts';
 import { explainCall } from './calls/explain.ts';
@@ -69,7 +71,7 @@ import { ReservationHolders } from './lifecycle/reservation-holders.ts';
 import { hasRequest, ResourceRequests } from './lifecycle/resource-requests.ts';
 import { TaskLifecycle, type TaskObserver } from './lifecycle/task-lifecycle.ts';
 import { isThrottled } from './lifecycle/throttles.ts';
-import { type Call, isCall } from './model/calls.ts';
+import { type Call, isCall, isRun, type RunTask } from './model/calls.ts';
 import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
 import { encodeTaskState, type StateEncoder } from './model/task-codec.ts';
@@ -89,6 +91,8 @@ import { CallSubmitter } from './submit/calls.ts';
 import { TaskDirectories } from './submit/directories.ts';
 import type { Entrance } from './submit/entrances.ts';
 import { submitTask } from './submit/submit.ts';
+import { RunController } from './workflows/run-controller.ts';
+import { explainRun } from './workflows/views.ts';
 
 export class TasksFramework implements BundledFramework, TaskComponents, TaskObserver {
   readonly attempts: AttemptController;
@@ -126,6 +130,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   private readonly callStoreLimit: CallStoreLimit;
   readonly functions = new FunctionStore();
   readonly calls: CallDispatcher;
+  readonly runs: RunController;
   readonly explainDeps: TaskComponents['explainDeps'];
   readonly callSubmitter: CallSubmitter;
   private readonly segments: SegmentLog;
@@ -198,11 +203,17 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     });
     taskStore.changeListeners.push((task) => this.directories.onTaskChanged(task));
     const callDeps = { ...deps, taskStore, functions, metrics, getHolder };
-    this.calls = new CallDispatcher({ ...callDeps, getLifecycle: () => this.lifecycle });
+    const getLifecycle = () => this.lifecycle;
+    const submitStep = createStepSubmitter(this, (submission) => submitAs('step')(submission));
+    const runs = new RunController({ ...callDeps, getLifecycle, submitStep });
+    this.runs = runs;
+    const findStranded = runs.index.findStranded.bind(runs.index);
+    this.calls = new CallDispatcher({ ...callDeps, getLifecycle, runs, findStranded });
     const lifecycleDeps = {
       clock,
       random,
       calls: this.calls,
+      defersKill: (task: RunTask) => runs.defersKill(task),
       client: deps.client,
       slicer: deps.slicer,
       taskStore,
@@ -268,7 +279,10 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
       launches: deps.launches,
       clock,
       throttles: lifecycle.throttles,
-      explainCall: (task) => explainCall(this.calls, functions, clock, task),
+      explainCall: (task, caller) =>
+        isRun(task) && task.chart.value === 'idle' && task.holdCause === undefined
+          ? explainRun(task, caller, taskStore)
+          : explainCall(this.calls, functions, clock, task),
     };
     this.searches = new SearchService({
       ...this.explainDeps,
@@ -279,6 +293,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     const others = {
       ...createCronHandlers(this),
       ...createCallHandlers(this),
+      ...createWorkflowHandlers(this),
       ...this.services.handlers,
     };
     this.handlers = {
@@ -376,6 +391,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.schedules.onRecovered();
     this.notifications.onRecovered();
     yield* forEachInSteps(tasks, (task) => {
+      if (isRun(task)) this.runs.resume(task);
       if (!task.chart.isFinal) lifecycle.resume(task, this.recovery.unreadable);
     });
     for (const array of arrays) if (array.chart.isActive) lifecycle.resumeArray(array);
@@ -406,6 +422,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     this.lifecycle.arrays.tick();
     this.failedAttempts.tick();
     this.calls.tick();
+    this.runs.tick();
     this.output.tick();
     this.schedules.tick();
     this.waits.tick();
@@ -429,6 +446,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   }
 
   beforeWrites(): void {
+    this.runs.flush();
     this.lifecycle.throttles.flush();
     // A lease that has ended must kill its calls before they start.
     if (!this.lifecycle.leases.isCatchingUp) this.calls.flush();
@@ -489,6 +507,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     yield* this.requests.lostTasks.listProblems();
     yield* this.heldTasks.listProblems();
     yield* this.calls.monitor.listProblems();
+    yield* this.runs.index.listProblems();
     yield* this.taskStore.liveLimit.listProblems();
     yield* this.schedules.listProblems(this.getHolder);
     yield* this.services.listProblems(this.getHolder);

@@ -67,7 +67,10 @@ export type EndpointsIn<Area extends string> = Extract<EndpointName, `${Area}.${
 
 /** The endpoints that the bundled task framework serves. `task.stats` covers all frameworks, so the master serves it. */
 export type BundledEndpoint =
-  | Exclude<EndpointsIn<'task' | 'cron' | 'service' | 'config' | 'secret'>, 'task.stats'>
+  | Exclude<
+      EndpointsIn<'task' | 'workflow' | 'cron' | 'service' | 'config' | 'secret'>,
+      'task.stats'
+    >
   | 'agent.request.inputs'
   | 'agent.request.images'
   | 'agent.request.use'

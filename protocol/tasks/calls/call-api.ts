@@ -6,7 +6,8 @@ import { limits } from '../../core/limits.ts';
 import { jsonValue } from './call-request.ts';
 import type { FunctionDeclaration } from './function-declaration.ts';
 
-export interface FunctionView extends FunctionDeclaration {
+export interface FunctionView extends Omit<FunctionDeclaration, 'workflow'> {
+  readonly isWorkflow?: true | undefined;
   readonly owner: string;
   /** The service whose worker has last declared it. */
   readonly service: string;

@@ -44,6 +44,16 @@ export const functionDeclaration = z.strictObject({
     .min(limits.callRetentionSecondsMin)
     .max(limits.callRetentionSeconds)
     .optional(),
+  /** Set for a workflow, whose calls are runs (protocol/workflows/transitions.ts). */
+  workflow: z
+    .strictObject({
+      /** The machine's configuration as JSON, by which the web UI draws it. */
+      definition: z.string(),
+      /** Its states, steps and timers. */
+      points: z.array(z.string()),
+      migrate: z.record(z.string(), z.string()).optional(),
+    })
+    .optional(),
   /** The users who may call it, besides its owner and the operators. */
   callers: z.union([z.literal('all'), z.array(z.string().min(1).max(256)).max(100)]).optional(),
 });

@@ -3,6 +3,7 @@
  * before anybody opened them. A delivery, for example, lasts only milliseconds.
  */
 import type { AnyStateMachine } from 'xstate';
+import { serializeDefinition } from '../../../actors/shared/machine-definition.ts';
 import { agentMachine } from '../../../machines/agent/agent.ts';
 import { attemptMachine } from '../../../machines/agent/attempt.ts';
 import { deliveryMachine } from '../../../machines/agent/delivery.ts';
@@ -26,7 +27,6 @@ import { instanceMachine } from '../../../machines/services/instance.ts';
 import { serviceMachine } from '../../../machines/services/service.ts';
 import { childMachine } from '../../../machines/supervisor/child.ts';
 import type { ActorKind } from '../../../protocol/cluster/inspection-api.ts';
-import { serializeDefinition } from '../../../runtime/inspection/events.ts';
 
 const machines: Readonly<Record<ActorKind, AnyStateMachine>> = {
   coordinator: coordinatorMachine,

@@ -111,6 +111,11 @@ function validate(
   if (isSender(request)) throw createFixedSenderError(request);
   validateChanges(id, request, changes);
   const next = applyChanges(request, changes);
+  const fixed = ['dependsOn', 'dependsOnAny', 'beginAtMs', 'timeoutSeconds'].find(
+    (name) => name in changes,
+  );
+  if (task.run !== undefined && fixed !== undefined && task.attempts > 0)
+    throw new MesozooError('BAD_REQUEST', `${fixed}: the run (task ${id}) has already begun`);
   if (array === undefined && chart.isActive) {
     const field = Object.keys(changes).find((each) => !RUNNING_FIELDS.includes(each));
     if (field !== undefined)

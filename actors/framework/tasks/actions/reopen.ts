@@ -7,6 +7,7 @@
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { Archiver } from '../history/archiver.ts';
 import { recordChanges, validateTimes } from '../model/request.ts';
+import { isStep } from '../model/run-keys.ts';
 import { getSubmittedTask, type Task } from '../model/task.ts';
 import {
   requireArrayDependencies,
@@ -71,6 +72,7 @@ function validateReopening({ taskStore, clock }: ReopenDeps, task: Task): number
       `task ${id} has ended as ${chart.state}, and ${reason}: use retry to run it as a new task`,
     );
   if (request.requeue === false) throw createError('was submitted with --no-requeue');
+  if (task.run !== undefined || isStep(task)) throw createError('is part of a workflow');
   if (taskStore.get(id) !== task) throw createError('has been archived');
   if (element?.array.chart.state === 'TASK_KILLING') throw createError('its array is being killed');
   requireKnownDependencies(taskStore, task);

@@ -49,7 +49,7 @@ export function createCallHandlers(
   };
 }
 
-function submitWithOwnKeys(
+export function submitWithOwnKeys(
   components: TaskComponents,
   submission: Submission,
   entries: readonly CallEntry[],
@@ -140,9 +140,11 @@ function listFunctions({ functions, calls }: TaskComponents, caller: Caller, aft
   const views: FunctionView[] = [];
   let bytes = 0;
   for (const { key, one } of found) {
-    const { declaration, owner, service } = one;
+    const { owner, service } = one;
+    const { workflow, ...declaration } = one.declaration;
     const view = {
       ...declaration,
+      isWorkflow: workflow && (true as const),
       // Who else may call a function is its owner's business.
       callers: owner === caller.name || caller.may('operate') ? declaration.callers : undefined,
       owner,

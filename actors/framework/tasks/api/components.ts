@@ -21,6 +21,7 @@ import type { Admission } from '../submit/admission.ts';
 import type { CallSubmitter } from '../submit/calls.ts';
 import type { TaskDirectories } from '../submit/directories.ts';
 import type { SourceLookup } from '../submit/sources.ts';
+import type { RunController } from '../workflows/run-controller.ts';
 
 export interface TaskComponents {
   readonly lookUpSource: SourceLookup;
@@ -44,6 +45,7 @@ export interface TaskComponents {
   readonly explainDeps: Omit<ExplainDeps, 'caller'>;
   readonly functions: FunctionStore;
   readonly calls: CallDispatcher;
+  readonly runs: RunController;
   readonly callSubmitter: CallSubmitter;
   /** Counts the submissions. Throws TOO_MANY_REQUESTS. */
   rejectIfOverloaded(submissions?: number): void;

@@ -67,7 +67,7 @@ export function createTaskHandlers(
 ): EndpointHandlers<
   Exclude<
     BundledEndpoint,
-    | EndpointsIn<'cron' | 'service' | 'config' | 'secret'>
+    | EndpointsIn<'workflow' | 'cron' | 'service' | 'config' | 'secret'>
     | 'task.submitCalls'
     | 'task.functions'
     | 'agent.request.task'

@@ -7,10 +7,10 @@ import type { BundledDeps } from '#actors/client/system/bundled-framework.ts';
 import type { Holder } from '#actors/shared/auth/shared-limit.ts';
 import type { AgentMessages } from '#protocol/agents/messages.ts';
 import { NOTHING } from '#protocol/resources/resources.ts';
-import type { WorkerReport } from '#protocol/tasks/calls/worker-messages.ts';
+import type { Assignment, WorkerReport } from '#protocol/tasks/calls/worker-messages.ts';
 import type { MetricsCollector } from '../lifecycle/metrics.ts';
 import type { CallRunner, TaskLifecycle } from '../lifecycle/task-lifecycle.ts';
-import type { Call } from '../model/calls.ts';
+import { type Call, isRun, type RunTask } from '../model/calls.ts';
 import { recordEarlierAttempt } from '../model/earlier-attempts.ts';
 import { buildAttemptId } from '../model/identity.ts';
 import { getKillGraceMs, type Task } from '../model/task.ts';
@@ -21,7 +21,14 @@ import { describeLoss, type Ending, recordResult, recordUpdate } from './outcome
 import { SlotAllocator } from './slots.ts';
 import type { Worker } from './worker.ts';
 import { WorkerMonitor } from './worker-monitor.ts';
-import { WorkerRegistry } from './worker-registry.ts';
+import { WorkerRegistry, type WorkerRegistryDeps } from './worker-registry.ts';
+
+/** What differs in the attempts of a run. Implemented by workflows/run-controller.ts. */
+export interface RunHooks {
+  describeAttempt(task: RunTask): Pick<Assignment, 'input' | 'timeoutMs'>;
+  /** Sends the event that ends the attempt, in place of the ending's. */
+  endAttempt(task: RunTask, ending: Ending, atMs: number): void;
+}
 
 export interface CallDispatcherDeps
   extends Pick<BundledDeps, 'ports' | 'epoch' | 'afterCommit' | 'workers'> {
@@ -30,6 +37,8 @@ export interface CallDispatcherDeps
   readonly metrics: MetricsCollector;
   readonly getHolder: (owner: string) => Holder;
   readonly getLifecycle: () => TaskLifecycle;
+  readonly runs: RunHooks;
+  readonly findStranded: WorkerRegistryDeps['findStranded'];
 }
 
 const POLL_INTERVAL_MS = 1000;
@@ -134,7 +143,7 @@ export class CallDispatcher implements CallRunner {
         const isKnown = worker.declaration !== undefined;
         worker.pollAtMs = this.nowMs + (isKnown ? POLL_INTERVAL_MS : FIRST_POLL_INTERVAL_MS);
       }
-      const orders = takeOrders(worker, isPoll);
+      const orders = takeOrders(worker, isPoll, (task) => this.describe(task));
       afterCommit(() => {
         for (const order of orders) workers.send(worker.agentId, worker.attemptId, order);
       });
@@ -167,7 +176,7 @@ export class CallDispatcher implements CallRunner {
   private assign(task: Call, worker: Worker): void {
     const { ports, metrics, getLifecycle } = this.deps;
     const atMs = ports.clock.wallMs();
-    recordEarlierAttempt(task);
+    if (!isRun(task)) recordEarlierAttempt(task);
     task.attempts += 1;
     task.attempt = {
       attemptId: buildAttemptId(task, task.attempts),
@@ -181,8 +190,13 @@ export class CallDispatcher implements CallRunner {
     this.add(worker, task);
     metrics.count('calls');
     getLifecycle().send(task, 'LAUNCHED', { atMs });
-    worker.assignments.push(toAssignment(task));
+    worker.assignments.push(this.describe(task));
     this.due.add(worker);
+  }
+
+  private describe(task: Call): Assignment {
+    const assignment = toAssignment(task);
+    return isRun(task) ? { ...assignment, ...this.deps.runs.describeAttempt(task) } : assignment;
   }
 
   private add(worker: Worker, task: Call): void {
@@ -239,11 +253,14 @@ export class CallDispatcher implements CallRunner {
   }
 
   private recordStart(task: Call): void {
-    const isFirst = task.chart.context.attemptsLeft === task.request.retry.attempts - 1;
+    const isFirst = isRun(task)
+      ? task.attempts === 1
+      : task.chart.context.attemptsLeft === task.request.retry.attempts - 1;
     if (isFirst) this.deps.metrics.onStarted(task, task.attempt!.startedAtMs!);
   }
 
-  private end(worker: Worker, task: Call, { event, reason, message }: Ending): void {
+  private end(worker: Worker, task: Call, ending: Ending): void {
+    const { event, reason, message } = ending;
     const attempt = task.attempt!;
     const atMs = this.deps.ports.clock.wallMs();
     worker.calls.delete(attempt.sequence!);
@@ -251,6 +268,7 @@ export class CallDispatcher implements CallRunner {
     if (worker.calls.size === 0) worker.isExclusive = false;
     attempt.endedAtMs ??= atMs;
     this.mayAllocate = true;
-    this.deps.getLifecycle().send(task, event, { atMs, reason, message });
+    if (isRun(task)) this.deps.runs.endAttempt(task, ending, atMs);
+    else this.deps.getLifecycle().send(task, event, { atMs, reason, message });
   }
 }

@@ -31,12 +31,16 @@ export function toAssignment(task: Call): Assignment {
 }
 
 /** Takes what is due for the worker. Send the result after the commit of this turn. */
-export function takeOrders(worker: Worker, isPoll: boolean): Order[] {
+export function takeOrders(
+  worker: Worker,
+  isPoll: boolean,
+  describe: (task: Call) => Assignment,
+): Order[] {
   let { assignments, sentUpTo: after } = worker;
   // The worker ignores what follows a lost order, so we repeat all that it lacks.
   if (isPoll && worker.hasAnswered && worker.received < worker.polledUpTo) {
     const lacking = worker.calls.entries().filter(([sequence]) => sequence > worker.received);
-    assignments = Array.from(lacking, ([, task]) => toAssignment(task));
+    assignments = Array.from(lacking, ([, task]) => describe(task));
     after = worker.received;
   }
   const common = {

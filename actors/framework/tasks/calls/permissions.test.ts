@@ -12,7 +12,9 @@ const ask = (user: string, name: string, request: object) =>
 test('only its callers see and call a function, and a plain name is their own', () => {
   const refusal = (user: string, name: string) =>
     ask(user, 'task.submit', { function: name }).error;
-  expect(refusal('ada', 'echo')).toMatchObject({ message: /did you mean "echo@local"/ });
+  expect(refusal('ada', 'echo')).toMatchObject({
+    message: expect.stringMatching(/did you mean "echo@local"/),
+  });
   expect(refusal('ada', 'own@local')).toMatchObject({ code: 'NO_FUNCTION' });
   expect(refusal('eve', 'echo@local')).toMatchObject({ code: 'NO_FUNCTION' });
   expect(JSON.stringify(refusal('eve', 'ech'))).not.toContain('echo');

@@ -64,7 +64,9 @@ export class WorkerMonitor {
   }
 
   /** Returns the monotonic time at which an unreachable call is given up, or infinity. */
-  getWaitEndMs({ request, chart }: Call, { unreachableSinceMs }: Worker): number {
+  getWaitEndMs({ request, chart, run }: Call, { unreachableSinceMs }: Worker): number {
+    // A transition has no effect, so it may run twice.
+    if (run !== undefined) return unreachableSinceMs!;
     const { queue: role, unreachableSeconds, requeue } = request;
     const { killRequested, attemptsLeft } = chart.context;
     if (killRequested) return unreachableSinceMs! + KILLED_WAIT_MS;

@@ -6,6 +6,7 @@ import { tryParseJson } from '#protocol/core/codec.ts';
 import { type AttemptId, getTaskId } from '#protocol/core/ids.ts';
 import { toValidationError } from '#protocol/core/validation.ts';
 import {
+  type FunctionDeclaration,
   type WorkerDeclaration,
   workerDeclaration,
 } from '#protocol/tasks/calls/function-declaration.ts';
@@ -21,6 +22,8 @@ export interface WorkerRegistryDeps {
   readonly functions: FunctionStore;
   readonly getHolder: (owner: string) => Holder;
   readonly hasQueuedCalls: (functionKey: string) => boolean;
+  /** Returns why a workflow must not get this definition, or be removed, while it has runs. */
+  readonly findStranded: (key: string, next: FunctionDeclaration | undefined) => string | undefined;
 }
 
 const NO_WORKERS: ReadonlySet<Worker> = new Set();
@@ -31,6 +34,8 @@ export class WorkerRegistry {
   private readonly deps: WorkerRegistryDeps;
   /** The accepted workers, by qualified name of a function. No set is empty. */
   private readonly byFunction = new Map<string, Set<Worker>>();
+  /** Like `byFunction`, without the workers that have an earlier machine of a workflow. */
+  private readonly serving = new Map<string, ReadonlySet<Worker>>();
   /** The live tasks of workers that have not declared anything to this leader yet. */
   private readonly undeclared = new Set<Task>();
 
@@ -57,7 +62,7 @@ export class WorkerRegistry {
   }
 
   listServing(functionKey: string): ReadonlySet<Worker> {
-    return this.byFunction.get(functionKey) ?? NO_WORKERS;
+    return this.serving.get(functionKey) ?? NO_WORKERS;
   }
 
   findStartingService(owner: string): string | undefined {
@@ -76,7 +81,7 @@ export class WorkerRegistry {
       return;
     }
     const keys = declaration.functions.map(({ name }) => qualifyName(name, task.owner));
-    worker.refusal = this.findRefusal(task, keys);
+    worker.refusal = this.findStranded(task, keys, declaration) ?? this.findRefusal(task, keys);
     if (worker.refusal !== undefined) return;
     worker.declaration = declaration;
     worker.functionKeys = keys;
@@ -120,19 +125,38 @@ export class WorkerRegistry {
     return functions.makeRoom(getHolder(task.owner), added, isUsed);
   }
 
+  /** Only a change is checked: a worker that restarts must come back, whatever its runs wait in. */
+  private findStranded(task: Task, keys: readonly string[], { functions }: WorkerDeclaration) {
+    const service = getServiceName(task);
+    for (const [key, { owner, service: declaredBy, declaration }] of this.deps.functions.all) {
+      if (declaration.workflow === undefined || owner !== task.owner) continue;
+      const next = functions[keys.indexOf(key)];
+      if (next === undefined ? declaredBy !== service : hasSameMachine(next, declaration)) continue;
+      const refusal = this.deps.findStranded(key, next);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+
   /** The newest worker's definition holds, so a version that is rolled back takes its own along. */
   private storeFunctions(keys: readonly string[]): void {
     for (const key of keys) {
-      const workers = [...this.listServing(key)];
+      const workers = [...(this.byFunction.get(key) ?? [])];
+      this.serving.delete(key);
       if (workers.length === 0) continue;
+      const getOwn = ({ declaration, functionKeys }: Worker) =>
+        declaration!.functions[functionKeys.indexOf(key)]!;
       const newest = workers.reduce((a, b) => (a.task!.order > b.task!.order ? a : b));
       const task = newest.task!;
-      const { functions }: WorkerDeclaration = newest.declaration!;
+      const declaration = getOwn(newest);
+      // An earlier machine could lead a run into a state that the new one lacks.
+      const current = workers.filter((one) => hasSameMachine(getOwn(one), declaration));
+      this.serving.set(key, new Set(current));
       this.deps.functions.put({
         owner: task.owner,
         service: getServiceName(task),
         queue: task.request.queue,
-        declaration: functions[newest.functionKeys.indexOf(key)]!,
+        declaration,
       });
     }
   }
@@ -140,4 +164,9 @@ export class WorkerRegistry {
 
 function getServiceName({ request }: Task): string {
   return findServiceName(request) ?? request.name;
+}
+
+/** True for two functions that are no workflows. */
+function hasSameMachine(a: FunctionDeclaration, b: FunctionDeclaration): boolean {
+  return JSON.stringify(a.workflow) === JSON.stringify(b.workflow);
 }

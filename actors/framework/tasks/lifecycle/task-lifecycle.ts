@@ -13,7 +13,7 @@ import { taskMachine } from '#machines/scheduling/task.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
-import { type Call, isCall } from '../model/calls.ts';
+import { type Call, isCall, isRun, type RunTask } from '../model/calls.ts';
 import {
   createTaskChart,
   type TaskAction,
@@ -60,6 +60,8 @@ export interface LifecycleDeps {
   readonly launches: LaunchHost;
   readonly requests: ResourceRequests;
   readonly calls: CallRunner;
+  /** Returns true if the run must end its steps first. It then repeats the kill itself. */
+  readonly defersKill: (task: RunTask) => boolean;
   readonly events: TaskEventPublisher;
   readonly ends: { add(task: Task): void };
   readonly observer: TaskObserver;
@@ -134,6 +136,7 @@ export class TaskLifecycle implements TaskTransitions {
   }
 
   send(task: Task, event: TaskEventType, details: TransitionDetails): void {
+    if (event === 'KILL_REQUESTED' && isRun(task) && this.deps.defersKill(task)) return;
     const before = task.chart;
     const { next, actions } = taskChart.advance(before, event);
     task.chart = next;
@@ -143,12 +146,12 @@ export class TaskLifecycle implements TaskTransitions {
     // only if an attempt has run. A rejected launch has not. Nor has a prefetched attempt, which
     // waited on its agent behind other short tasks, and was taken back.
     const hasRun = before.isActive && event !== 'ATTEMPT_REFUSED' && task.attempt !== undefined;
-    const isRestart = hasRun && !next.isActive && !next.isFinal;
+    const isRestart = hasRun && !next.isActive && !next.isFinal && event !== 'ATTEMPT_YIELDED';
     if (isRestart) task.restarts = (task.restarts ?? 0) + 1;
     const wasUnblocked = before.value === 'held' || before.value === 'scheduled';
     if (next.isFinal && wasUnblocked && task.request.dependsOn.length > 0)
       task.endedUnblocked = true;
-    this.countRequeue(task, before, event, details);
+    if (event !== 'ATTEMPT_YIELDED') this.countRequeue(task, before, event, details);
     if (next.state !== before.state || task.history.length === 0) {
       this.recordState(task, withCause(task, before, details, this.deps.clock));
       this.deps.metrics.onStateChanged(task, before.state);
@@ -450,6 +453,8 @@ export class TaskLifecycle implements TaskTransitions {
 
   /** Appends the current state to the task's history, and publishes it. */
   private recordState(task: Task, reported: TransitionDetails): void {
+    // A run goes through the same states for each transition, and has a history of its own.
+    if (isRun(task) && task.history.length > 0 && !task.chart.isFinal) return;
     const details = adaptAdvice(task, reported);
     const { state, isFinal, isActive } = task.chart;
     const attemptId = isActive || isFinal ? task.attempt?.attemptId : undefined;

@@ -4,12 +4,19 @@ import { parseQualifiedName, toStoredName } from '#protocol/auth/owned-names.ts'
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
+import type { Run } from './run.ts';
 import type { CallState, Task } from './task.ts';
 
 export type Call = Task & { readonly call: CallState };
 
 export function isCall(task: Task): task is Call {
   return task.call !== undefined;
+}
+
+export type RunTask = Call & { readonly run: Run };
+
+export function isRun(task: Task): task is RunTask {
+  return task.run !== undefined;
 }
 
 /** For what needs a process or a sandbox. Returns any other task, and throws BAD_REQUEST for a call. */

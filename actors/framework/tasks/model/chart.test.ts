@@ -40,11 +40,11 @@ test('any event sequence gives the same state as a running statechart, also when
           const { value, context } = chart;
           chart = taskChart.restore({ value, context });
           if (!taskChart.canHandle(chart, type)) {
-            expect(actor.getSnapshot().can({ type })).toBe(false);
+            expect(actor.getSnapshot().can({ type } as never)).toBe(false);
             continue;
           }
           chart = taskChart.advance(chart, type).next;
-          actor.send({ type });
+          actor.send({ type } as never);
           const snapshot = actor.getSnapshot();
           expect(chart.snapshot.value).toEqual(snapshot.value);
           expect(chart.snapshot.context).toEqual(snapshot.context);

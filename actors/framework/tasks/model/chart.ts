@@ -24,6 +24,7 @@ export type TaskPhase =
   | 'scheduled'
   | 'held'
   | 'queued'
+  | 'idle'
   | 'retrying'
   | 'staging'
   | 'starting'

@@ -6,7 +6,13 @@ import type { Task } from './task.ts';
 import type { TaskStateNode } from './task-codec.ts';
 
 /** An array has no attempts of its own, and its hold is not a state. */
-const NOT_FOR_ARRAYS: readonly TaskPhase[] = ['held', 'retrying', 'requeueing', 'unreachable'];
+const NOT_FOR_ARRAYS: readonly TaskPhase[] = [
+  'held',
+  'idle',
+  'retrying',
+  'requeueing',
+  'unreachable',
+];
 
 /** Throws an error that names the contradiction. */
 export function requireConsistent(task: Task, stored: TaskStateNode | undefined): Task {

@@ -20,6 +20,7 @@ import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import type { ArrayProgress } from './array-progress.ts';
 import type { TaskChart, TaskEventType } from './chart.ts';
 import type { Condition, Wait } from './condition.ts';
+import type { Run } from './run.ts';
 import type { SealedPayload } from './submission.ts';
 
 /** The current or last attempt of a task. */
@@ -131,6 +132,8 @@ export interface StoredTaskFields {
   holderRestarts?: number;
   /** The message for the final state, once the task is being killed because its lease has ended. */
   leaseEnd?: string;
+  /** Set if this call is a run of a workflow. */
+  readonly run?: Run | undefined;
   /** A worker has died while this call ran, so its further attempts get a worker to themselves. */
   runsAlone?: true | undefined;
   /** For a call: of its last attempts that have printed something, oldest first. */

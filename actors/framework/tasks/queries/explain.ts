@@ -39,7 +39,7 @@ export interface ExplainDeps {
   readonly caller: Caller;
   readonly uses?: { hasLostArtifacts(task: Task): boolean } | undefined;
   readonly throttles: Pick<Throttles, 'explain'>;
-  readonly explainCall: (task: Call) => Explanation | undefined;
+  readonly explainCall: (task: Call, caller: Caller) => Explanation | undefined;
   /** Skips computing the queue position, which is expensive. */
   readonly skipQueuePosition?: boolean;
 }
@@ -102,7 +102,7 @@ function explainCurrentState(deps: ExplainDeps, task: Task): ExplainReply {
   };
   const throttled = deps.throttles.explain(task);
   if (throttled) return { ...common, ...known, ...explainThrottle(task, throttled, mayControl) };
-  if (isCall(task)) return { ...common, ...known, ...deps.explainCall(task) };
+  if (isCall(task)) return { ...common, ...known, ...deps.explainCall(task, deps.caller) };
   const unreachableRank = task.attempt?.ranks?.find(({ state }) => state === 'TASK_UNREACHABLE');
   const reply =
     task.chart.value === 'queued'

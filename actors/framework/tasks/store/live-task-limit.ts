@@ -74,6 +74,11 @@ export class LiveTaskLimit {
     else this.secretSets.set(id, { owner, tasks });
   }
 
+  /** The contexts of runs count as inputs. They are not refused, but new calls then are. */
+  countContext(owner: string, bytes: number): void {
+    this.inputBytes.add(owner, bytes);
+  }
+
   /** Call when the request of a live task has been replaced. */
   countChange({ owner, request }: Task, before: TaskRequest): void {
     this.dependencies.add(owner, before.dependsOn, -1);

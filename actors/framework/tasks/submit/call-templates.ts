@@ -46,6 +46,7 @@ function hasSameSettings(a: Record<string, unknown>, b: Record<string, unknown>)
 function buildTemplate(written: TaskRequest, declared: DeclaredFunction): TaskRequest {
   const { input, idempotencyKey, inheritsRetry, singleton, ...settings } = written;
   const { retry, timeoutSeconds, retentionSeconds } = declared.declaration;
+  if (declared.declaration.workflow !== undefined) validateRun(written);
   const template: TaskRequest = {
     ...settings,
     queue: declared.queue,
@@ -62,6 +63,17 @@ function buildTemplate(written: TaskRequest, declared: DeclaredFunction): TaskRe
     );
   shareDependencies(template);
   return template;
+}
+
+/** The attempts of a run are its transitions, to which these settings must not apply. */
+function validateRun({ retry, timeoutSeconds, throttle, singleton }: TaskRequest): void {
+  const fields = { retry: retry.attempts > 1, timeoutSeconds, throttle, singleton };
+  const [field] = Object.entries(fields).find(([, value]) => value) ?? [];
+  if (field !== undefined)
+    throw new MesozooError(
+      'BAD_REQUEST',
+      `${field}: the run of a workflow cannot have it: give it to its steps, or use deadlineAtMs`,
+    );
 }
 
 function chooseThrottle(

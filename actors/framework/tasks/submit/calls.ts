@@ -11,6 +11,7 @@ import { buildCallId, buildCallRequest, type Call } from '../model/calls.ts';
 import { createTaskChart } from '../model/chart.ts';
 import { deriveTaskId, generateId } from '../model/identity.ts';
 import { validateTimes } from '../model/request.ts';
+import { createRun } from '../model/run.ts';
 import type { Submission } from '../model/submission.ts';
 import { validateDependencies } from '../store/dependencies.ts';
 import type { FunctionStore } from '../store/function-store.ts';
@@ -58,7 +59,12 @@ export class CallSubmitter {
   ): Call[] {
     const { taskStore, lifecycle, ports } = this.deps;
     const { owner, trace, holdCause, usesReserve } = submission;
-    const { template, inputs, throttleKeys } = this.check(entrance, submission, entries, caller);
+    const { template, inputs, throttleKeys, isWorkflow } = this.check(
+      entrance,
+      submission,
+      entries,
+      caller,
+    );
     const first = taskStore.nextNumber();
     const suffix = getSuffix(inputs);
     const ids = entries.map(({ idempotencyKey: key }, index) =>
@@ -88,6 +94,7 @@ export class CallSubmitter {
         },
         // A hold that the owner has asked for is not released with those of the cluster.
         holdCause: template.held ? undefined : holdCause,
+        run: isWorkflow ? createRun() : undefined,
         trace,
         chart,
         attempts: 0,
@@ -111,10 +118,11 @@ export class CallSubmitter {
     const user = getCaller(submission.owner);
     const declared = this.findFunction(submission.request.function!, user);
     const template = toTemplate(submission.request, declared, user);
-    const inputs = encodeInputs(entries);
+    const isWorkflow = declared.declaration.workflow !== undefined;
+    const inputs = encodeInputs(entries, isWorkflow ? limits.runInputBytes : undefined);
     const throttleKeys = entries.map(({ input }) => findThrottleKey(declared, input));
     validateDependencies(taskStore, template);
-    return { template, inputs, throttleKeys };
+    return { template, inputs, throttleKeys, isWorkflow };
   }
 
   private findFunction(reference: string, user: Caller) {
@@ -146,16 +154,19 @@ export function deriveSuffix(
 }
 
 /** Throws PAYLOAD_TOO_LARGE. */
-export function encodeInputs(entries: readonly CallEntry[]): (string | undefined)[] {
+export function encodeInputs(
+  entries: readonly CallEntry[],
+  bytesMax: number = limits.callInputBytes,
+): (string | undefined)[] {
   let totalBytes = 0;
   return entries.map(({ input }) => {
     const json: string | undefined = JSON.stringify(input);
     const bytes = Buffer.byteLength(json ?? '');
     totalBytes += bytes;
-    if (bytes > limits.callInputBytes)
+    if (bytes > bytesMax)
       throw new MesozooError(
         'PAYLOAD_TOO_LARGE',
-        `input: it has ${bytes} bytes as JSON, more than ${limits.callInputBytes}: store the data elsewhere, and pass its address`,
+        `input: it has ${bytes} bytes as JSON, more than ${bytesMax}: store the data elsewhere, and pass its address`,
       );
     if (totalBytes > limits.callRequestInputBytes)
       throw new MesozooError(

@@ -125,6 +125,8 @@ export const entrances = {
   /** `mz.cron.add` and `run`, and the schedules of `mz.service.applyAll`. */
   schedule: [STARTS_LATER],
   scheduledRun: [NOBODY_ASKS, STARTS_LATER],
+  /** What the run of a workflow invokes. */
+  step: [NOBODY_ASKS, STARTS_LATER],
   /** `mz.service.apply`, `plan` and `run`, scaling up, and a rollback into another role. */
   service: [RUNS_UNTIL_STOPPED, STARTS_LATER, MAY_BE_DRY_RUN],
   /** An instance, `beforeDeploy`, the task of `service run`, and a restart or rollback. */

@@ -165,6 +165,7 @@ class Result(TypedDict, total=False):
     number: Required[int]
     omitted: list[Literal["error", "labels", "report", "result"]]
     reason: str
+    redacted: bool
     report: str
     reportAltered: bool
     reportTruncated: bool

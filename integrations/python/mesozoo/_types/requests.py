@@ -300,6 +300,8 @@ class Request(Settings, total=False):
 class Filter(TypedDict, total=False):
     """The filter of `mz.task.list`."""
 
+    kind: Literal["command", "call"] | None
+    function: Text | None
     states: Sequence[State] | None
     name: Text | None
     queue: Text | None

@@ -15,6 +15,10 @@ import { MemoryHistory } from '../../history/memory-store.ts';
 
 type Result = Partial<Omit<CallResult, 'sequence'>>;
 
+/** Returns undefined to leave the call running. */
+type Run = (assignment: Assignment) => Result | undefined;
+const echo: Run = ({ input }) => ({ result: input });
+
 /** A worker together with its agent's relay. */
 export class FakeWorker {
   /** Every attempt that it has started, in order. */
@@ -22,15 +26,14 @@ export class FakeWorker {
   readonly running = new Map<number, Assignment>();
   readonly aborted = new Set<number>();
   readonly unacknowledged = new Map<number, CallResult>();
-  /** Returns undefined to leave the call running. */
-  run: (assignment: Assignment) => Result | undefined = ({ input }) => ({ result: input });
+  run = echo;
   /** It reads no order, as with a blocked event loop. */
   isBlocked = false;
   refusal: string | undefined;
   readonly agent: FakeAgent;
   readonly attemptId: AttemptId;
   readonly taskId: string;
-  private readonly declaration: WorkerDeclaration;
+  readonly declaration: WorkerDeclaration;
   private epoch = 0;
   private received = 0;
 
@@ -130,7 +133,7 @@ export class CallCluster extends SmallCluster {
   /** Returns a worker that has declared its functions. By default it serves `echo`. */
   addWorker(
     declaration: Partial<WorkerDeclaration> = {},
-    { agent = this.host, name = 'worker' } = {},
+    { agent = this.host, name = 'worker', run = echo } = {},
   ): FakeWorker {
     const taskId = this.submit({
       name,
@@ -144,6 +147,7 @@ export class CallCluster extends SmallCluster {
     this.run(500);
     const whole = { concurrency: 16, functions: [{ name: 'echo' }], ...declaration };
     const worker = new FakeWorker(agent, this.attempt(taskId), whole);
+    worker.run = run;
     this.workers.set(worker.attemptId, worker);
     agent.run(worker.attemptId);
     this.run(500);
