@@ -111,7 +111,8 @@ void runProcess({
     const sandboxes = resolve(config.data, 'sandboxes');
     // A task of the previous run may have filled the disk, and we cannot start without writing the
     // journal. So we first free space, if necessary by deleting finished tasks' files.
-    await freeDisk(config.data, sandboxes, log);
+    // If that fails, as on a read-only disk, the agent still starts, and reports the fault.
+    await freeDisk(config.data, sandboxes, log).catch(() => undefined);
     const storage = openFileStorage(join(config.data, 'state'), () =>
       awaitDiskSpace(config.data, sandboxes, log),
     );
@@ -193,8 +194,9 @@ void runProcess({
           requestedHttp,
           new AnonymousProbe(config.nats, log, connected.transport),
         );
-    // The report of an earlier shutdown must not be taken for that of this process.
-    removeShutdownReport(config.data);
+    // The report of an earlier shutdown must not be taken for that of this process. A cleanup starts
+    // no task, so that report stays true, and must work on a read-only disk.
+    if (!stop.onlyCleansUp) removeShutdownReport(config.data);
     const http = openHttp(httpTls);
     const { joinedHost } = config;
     const digest = joinedHost === undefined ? toSystemDigest(secret) : secret;
@@ -359,8 +361,9 @@ void runProcess({
         if (stop.tasks !== 'keep') await processes.networks.retain([]);
         // A shared proxy is stopped by the supervisor, after all of its agents.
         if (stop.tasks !== 'keep' && !config.proxyDirectory) await stopProxy(proxyDirectory);
-        await Promise.all([connected.drain(), storage.close(), trusted.close()]);
+        // Closing the storage ends the process if the disk still refuses the journal.
         if (actor?.shutdownReport) writeShutdownReport(config.data, actor.shutdownReport);
+        await Promise.all([connected.drain(), storage.close(), trusted.close()]);
         unlock();
       },
     };

@@ -24,7 +24,7 @@ import {
 } from '#protocol/core/checks.ts';
 import { formatVersions } from '#protocol/core/formats.ts';
 import { catalogEntry, proxyMetrics, proxyReport } from '#protocol/services/catalog.ts';
-import { tryReadText } from '../basics/try-read.ts';
+import { succeeds, tryReadText } from '../basics/try-read.ts';
 
 export const proxyFiles = {
   socket: 'control.sock',
@@ -155,7 +155,8 @@ export async function stopProxy(directory: string): Promise<boolean> {
     await new Promise((resolve) => socket.resume().once('close', resolve));
     clearTimeout(timer);
   }
+  // A read-only disk keeps the files, as a crash does.
   for (const name of [proxyFiles.socket, proxyFiles.catalog, proxyFiles.pid])
-    rmSync(join(directory, name), { force: true });
+    succeeds(() => rmSync(join(directory, name), { force: true }));
   return socket !== undefined;
 }

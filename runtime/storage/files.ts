@@ -10,6 +10,7 @@
  * a process's start, block the event loop. Slow work that is not urgent runs in a separate
  * background queue: writing atomic files, and freeing large files.
  */
+
 import {
   close,
   fdatasync,
@@ -32,6 +33,7 @@ import type {
   StorageFailure,
 } from '#actors/ports/actor.ts';
 import { assert, InvariantError, MesozooError } from '#protocol/core/errors.ts';
+import { succeeds } from '../basics/try-read.ts';
 import { readRangeSync, syncDirectorySync, truncateAndSync } from './blocking-files.ts';
 import { type FileWrite, OpenFile } from './open-file.ts';
 import { isOutOfSpace } from './out-of-space.ts';
@@ -118,8 +120,9 @@ class FileStorage implements Storage {
     withStorageErrors(`open ${directory}`, () => {
       const created = mkdirSync(directory, { recursive: true, mode: 0o700 });
       if (created !== undefined) syncDirectorySync(dirname(created));
+      // On a read-only disk, the first write reports the fault.
       for (const name of readdirSync(directory))
-        if (name.startsWith(TEMPORARY_PREFIX)) unlinkSync(join(directory, name));
+        if (name.startsWith(TEMPORARY_PREFIX)) succeeds(() => unlinkSync(join(directory, name)));
     });
   }
 

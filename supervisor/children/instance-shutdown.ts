@@ -8,14 +8,15 @@ import { HURRY_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
 import { sendSignal } from '#runtime/agent/linux/signals.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
 import type { Reporter } from '../core/reporter.ts';
+import { getCleanupReports } from './cleanup-reports.ts';
 
 const POLL_MS = 200;
 const NAMES_MAX = 10;
 
 function listWaitingAgents(data: DataDirectory) {
-  return readShutdownProgress(data.resolve('proxy')).filter(
-    ({ instances }) => instances.length > 0,
-  );
+  const sent = [...getCleanupReports(data).values()].flatMap(({ progress }) => progress ?? []);
+  const all = [...readShutdownProgress(data.resolve('proxy')), ...sent];
+  return all.filter(({ instances }) => instances.length > 0);
 }
 
 export function areTasksStopping(data: DataDirectory): boolean {

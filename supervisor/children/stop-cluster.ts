@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { succeeds } from '#runtime/basics/try-read.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
 import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 import type { DataDirectory } from '../config/data-directory.ts';
@@ -55,7 +56,8 @@ async function stopProcesses(data: DataDirectory, reporter: Reporter): Promise<b
       return false;
     }
     reportStoppedTasks(reporter, data, agents, sinceMs);
-    data.recordProcesses({ children: [] });
+    // A read-only disk keeps the record, whose processes are then recognized as gone.
+    succeeds(() => data.recordProcesses({ children: [] }));
     reportStopped(reporter, data, agents, sinceMs, data.path);
     return true;
   } finally {

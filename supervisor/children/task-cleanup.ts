@@ -14,6 +14,7 @@ import type { DataDirectory } from '../config/data-directory.ts';
 import { buildKeyringEnv } from '../config/keyring.ts';
 import type { Reporter } from '../core/reporter.ts';
 import { readAgentOnlyEnv } from '../hosts/model/enrollment.ts';
+import { getCleanupReports, receiveCleanupReports } from './cleanup-reports.ts';
 import { awaitExit } from './instance-shutdown.ts';
 import { buildServerCommand } from './server-command.ts';
 
@@ -44,6 +45,8 @@ export async function cleanUpTasks(
   agents: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Promise<boolean> {
+  // The agents may have run again since an earlier cleanup.
+  for (const name of agents) getCleanupReports(data).delete(name);
   const unclean = agents.filter((name) => mayHaveTasks(data, name));
   // A failed cleanup leaves no stop record, which `reportStopped` reports.
   await Promise.allSettled(unclean.map((name) => runCleanupAgent(data, name, unclean.length, env)));
@@ -82,7 +85,7 @@ export function reportStoppedTasks(
 ): void {
   let stoppedCount = 0;
   for (const name of agents) {
-    const stopRecord = readShutdownReport(data.resolve(name));
+    const stopRecord = readReport(data, name);
     if (stopRecord !== undefined && stopRecord.atMs >= sinceMs) stoppedCount += stopRecord.ended;
   }
   reporter.line(`    ${pluralize(stoppedCount, 'running task was', 'running tasks were')} stopped`);
@@ -104,7 +107,7 @@ export function reportStopped(
   shownPath: string,
 ): void {
   const killed = agents.flatMap((name) => {
-    const report = readShutdownReport(data.resolve(name));
+    const report = readReport(data, name);
     return report !== undefined && report.atMs >= sinceMs ? (report.killed ?? []) : [];
   });
   killed.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
@@ -132,8 +135,12 @@ function formatRemainingTasks(data: DataDirectory, name: string): string {
  */
 export function mayHaveTasks(data: DataDirectory, name: string): boolean {
   const sandboxes = `${data.resolve(name)}/sandboxes`;
-  if (readShutdownReport(data.resolve(name))?.running === 0 || !existsSync(sandboxes)) return false;
+  if (readReport(data, name)?.running === 0 || !existsSync(sandboxes)) return false;
   return readdirSync(sandboxes).some((sandbox) => !sandbox.startsWith('.'));
+}
+
+function readReport(data: DataDirectory, name: string) {
+  return getCleanupReports(data).get(name)?.report ?? readShutdownReport(data.resolve(name));
 }
 
 function buildSharedEnv(data: DataDirectory) {
@@ -170,10 +177,11 @@ async function runCleanupAgent(
   const child = spawnWithLog(data.logPath(name), (log) =>
     spawn(node, [...start, ...args], {
       detached: true,
-      stdio: ['ignore', log, log],
+      stdio: ['ignore', log, log, 'ipc'],
       env: { ...process.env, ...agentEnv, ...env },
     }),
   );
-  const exited = new Promise((resolve) => child.once('exit', resolve).once('error', resolve));
+  receiveCleanupReports(data, name, child);
+  const exited = new Promise((resolve) => child.once('close', resolve).once('error', resolve));
   await awaitExit(data, exited, CLEANUP_MS, () => child.kill('SIGKILL'));
 }

@@ -98,6 +98,7 @@ const table = {
       'tests/trust/',
       'tests/operations/installation.',
       'tests/operations/unusual-hosts.',
+      'tests/operations/read-only-disk.',
       'tests/operations/releases/',
       'tests/guest/',
       'tests/services/etcd/',
@@ -225,7 +226,12 @@ const table = {
     },
   },
   'ext4 tools': {
-    suites: ['tests/soak/', 'tests/zookeeper/stalls.', 'runtime/agent/wrapper/sync.'],
+    suites: [
+      'tests/soak/',
+      'tests/zookeeper/stalls.',
+      'runtime/agent/wrapper/sync.',
+      'tests/operations/read-only-disk.',
+    ],
     packages: { e2fsprogs: 'mkfs.ext4' },
   },
   lab: {

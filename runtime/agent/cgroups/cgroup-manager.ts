@@ -315,7 +315,9 @@ function recordParents(parents: ByController, file: string, name: string): ByCon
       JSON.stringify(other) !== JSON.stringify(parents) &&
       Object.values(other).some((parent) => parent.endsWith(`/${name}`) && existsSync(parent)),
   );
-  const all = Object.keys(parents).length > 0 ? [...former, parents] : former;
+  // There is nothing new to save, and a cleanup must work on a read-only disk.
+  if (Object.keys(parents).length === 0) return former;
+  const all = [...former, parents];
   if (JSON.stringify(all) !== JSON.stringify(saved)) replaceFileSync(file, JSON.stringify(all));
   return all;
 }

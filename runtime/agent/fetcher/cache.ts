@@ -3,6 +3,7 @@
  * an entry can be evicted at any time, and a download larger than the cache still serves all its
  * waiters.
  */
+
 import { createHash, randomUUID } from 'node:crypto';
 import {
   closeSync,
@@ -17,6 +18,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { MesozooError } from '#protocol/core/errors.ts';
+import { succeeds } from '../../basics/try-read.ts';
 import type { Download, FetchSettings } from './job.ts';
 import type { WorkerPool } from './worker-pool.ts';
 
@@ -48,7 +50,7 @@ export class FetchCache {
       .map((name) => ({ name, found: statSync(join(directory, name)) }))
       .sort((a, b) => a.found.mtimeMs - b.found.mtimeMs);
     for (const { name, found } of files)
-      if (name.endsWith(PARTIAL_SUFFIX)) this.remove(name);
+      if (name.endsWith(PARTIAL_SUFFIX)) succeeds(() => this.remove(name));
       else this.touch(name, found.size);
   }
 

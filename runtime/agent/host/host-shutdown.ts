@@ -16,6 +16,7 @@ import {
   parseChecked,
   record,
 } from '#protocol/core/checks.ts';
+import { succeeds } from '../../basics/try-read.ts';
 import {
   type ControlRequest,
   connectToProxy,
@@ -27,7 +28,7 @@ import {
 import { replaceFileSync } from '../../storage/blocking-files.ts';
 import { readStopTimeLeftMs } from '../cgroups/systemd.ts';
 import { sendSignal } from '../linux/signals.ts';
-import { HURRY_SIGNAL } from './shutdown-report.ts';
+import { HURRY_SIGNAL, sendToCleanupParent } from './shutdown-report.ts';
 import { readUptime } from './uptime.ts';
 
 const FILE_NAME = /^stopping-.*\.json$/;
@@ -81,7 +82,8 @@ export class LocalHostShutdown implements HostShutdown {
     this.directory = directory;
     this.file = join(directory, `stopping-${basename(resolve(data))}.json`);
     this.agentCount = proxyDirectory === undefined ? 1 : agentsPerHost;
-    rmSync(this.file, { force: true });
+    // A file that a read-only disk keeps soon counts as stale.
+    succeeds(() => rmSync(this.file, { force: true }));
   }
 
   readCatalog() {
@@ -100,6 +102,7 @@ export class LocalHostShutdown implements HostShutdown {
       replaceFileSync(this.file, JSON.stringify(progress), { mode: 0o666 });
     } catch {
       // Without the directory nobody waits for the file. A full disk must not end the shutdown.
+      sendToCleanupParent({ progress });
     }
   }
 

@@ -39,9 +39,16 @@ export function readShutdownReport(data: string): StoredShutdownReport | undefin
 }
 
 export function writeShutdownReport(data: string, report: ShutdownReport): void {
-  // On a full disk, the shutdown will be treated as a crash, which triggers a search for
-  // leftover tasks.
-  succeeds(() => writeFileSync(join(data, FILE), JSON.stringify({ ...report, atMs: Date.now() })));
+  const stored: StoredShutdownReport = { ...report, atMs: Date.now() };
+  // Without a report, the shutdown is treated as a crash, which triggers a search for leftover tasks.
+  if (!succeeds(() => writeFileSync(join(data, FILE), JSON.stringify(stored))))
+    sendToCleanupParent({ report: stored });
+}
+
+/** Only a cleanup agent has a channel to its parent (supervisor/children/cleanup-reports.ts). */
+export function sendToCleanupParent(message: object): void {
+  // The cleanup goes on if its parent has exited.
+  process.send?.(message, () => undefined);
 }
 
 export function removeShutdownReport(data: string): void {

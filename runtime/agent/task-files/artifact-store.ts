@@ -25,6 +25,7 @@ import {
   isBelow,
 } from '#protocol/tasks/spec/task-files.ts';
 import type { DeclaredArtifacts } from '#protocol/tasks/spec/task-info.ts';
+import { succeeds } from '../../basics/try-read.ts';
 import { isFull, toFileError } from '../file-readers/file-errors.ts';
 import { readChunk } from '../file-readers/operations.ts';
 import type { Read } from '../file-readers/reader-pool.ts';
@@ -61,7 +62,8 @@ export class ArtifactStore {
   constructor(root: string) {
     this.root = root;
     mkdirSync(root, { recursive: true, mode: 0o700 });
-    rmSync(join(root, DRAFTS), everything);
+    // The agent must start on a read-only disk too.
+    succeeds(() => rmSync(join(root, DRAFTS), everything));
   }
 
   /**
