@@ -2,54 +2,59 @@
 # (docs/design/agents.md#output-and-disk-space). A command that held the files itself would truncate them whenever it
 # opened /dev/stdout or /dev/stderr.
 #
-# The wrapper copies the output of a brief command itself. For any other it starts the *copier*, a process with the
-# command's account that stays outside its cgroups, so that a kill loses no output, and that survives the wrapper.
+# The wrapper copies the output of a brief command itself, and leaves that of any other to a copier (copier.pl). It uses
+# descriptors instead of Perl's handles, because after a fork each page that it writes to costs a page fault.
 use strict;
-our (%NUMBER, $agent);
+our %NUMBER;
 
-my ($EIO, $ENOSPC, $EDQUOT, $RLIMIT_FSIZE) = (5, 28, 122, 1);
-my ($F_SETFL, $F_SETPIPE_SZ, $F_GETPIPE_SZ, $O_WRONLY, $O_APPEND, $O_NONBLOCK) = (4, 1031, 1032, 1, 02000, 04000);
+my ($EIO, $AT_FDCWD, $F_SETFL, $F_GETPIPE_SZ) = (5, -100, 4, 1032);
+my ($O_WRONLY, $O_CREAT, $O_APPEND, $O_NONBLOCK, $O_CLOEXEC) = (1, 0100, 02000, 04000, 0x80000);
 my ($AF_UNIX, $SOCK_STREAM, $MSG_NOSIGNAL, $WCLONE) = (1, 1, 0x4000, 0x80000000);
 # The copier takes over after this many rounds, or when a pipe's worth has been copied.
-my ($BRIEF_ROUNDS, $ROUND_SECONDS) = (16, 0.015);
-# Only a pipe that fills up is enlarged, because an ordinary account has a budget for all its pipes.
-my ($PIPE_BYTES, $LARGE_PIPE_BYTES) = (1 << 16, 1 << 18);
-my ($NAP_MIN_SECONDS, $NAP_MAX_SECONDS) = (0.0001, 0.004);
-my ($FULL_DISK_SECONDS, $RETRY_SECONDS) = (60, 0.2);
+my ($BRIEF_ROUNDS, $ROUND_SECONDS, $PIPE_BYTES, $RETRY_SECONDS) = (16, 0.015, 1 << 16, 0.2);
 # How long the end of a command waits for a file system that hangs.
 my ($SUCCESS_WAIT_SECONDS, $FAILURE_WAIT_SECONDS) = (600, 10);
-# A stream has `file`, the `pipe` while that is open, its `capacity`, and the `pending` bytes between the two.
-my (@streams, @command_ends, $prelude_end, $request, $rounds, $copied_bytes, $error);
-# `$control` connects wrapper and copier. Its one message is the command's status, which the copier keeps in `$status`.
-my ($control, $status);
+my @STREAMS = qw(stdout stderr);
+# The descriptors of each stream. A pipe is undefined once it is closed. `@pending` has what a file has refused.
+my (@files, @pipes, @command_ends, @pending);
+my ($request, $rounds, $copied_bytes, $open_pipes, $write_errno, $prelude_end, $control);
+my ($buffer, $pair) = ("\0" x $PIPE_BYTES, pack 'ii');
 our $copier;
 
 # Changes the owner of the directory last, because the owner could replace these files with links.
 sub open_outputs {
-  ($request) = @_;
-  ($rounds, $copied_bytes, $error) = (0, 0, 0);
-  my ($work, @files) = $request->{work};
-  open $files[@files], '>>:unix', "$work/$_" or die "$work/$_: $!\n" for qw(stdout stderr);
-  @streams = map { { file => $_, pending => '' } } @files;
-  if (my @owner = split ' ', $request->{owner}) {
-    chown(@owner[0, 1], @files, $work) == 3 or die "$work could not be given to its user: $!\n";
+  ($request, $rounds, $copied_bytes, $open_pipes) = ($_[0], 0, 0, '');
+  for (@STREAMS) {
+    my $path = "$request->{work}/$_";
+    my $file = syscall $NUMBER{openat}, $AT_FDCWD, $path, $O_WRONLY | $O_CREAT | $O_APPEND | $O_CLOEXEC, 0666;
+    $file >= 0 ? push @files, $file : die "$path: $!\n";
   }
+  give_outputs(split ' ', $request->{owner}) if $request->{owner};
   # A terminal or a container stands between these commands and the sandbox's files already.
-  return @command_ends = @files if $request->{keeps_account} or $request->{terminal} and not $request->{redirects_output};
-  for my $stream (@streams) {
-    pipe $stream->{pipe}, $command_ends[@command_ends] or die "failed to create a pipe: $!\n";
-    fcntl $stream->{pipe}, $F_SETFL, $O_NONBLOCK;
+  return if $request->{keeps_account} or $request->{terminal} and not $request->{redirects_output};
+  for (0, 1) {
+    syscall($NUMBER{pipe2}, $pair, $O_CLOEXEC) == 0 or die "failed to create a pipe: $!\n";
+    ($pipes[$_], $command_ends[$_]) = unpack 'ii', $pair;
+    vec($open_pipes, $pipes[$_], 1) = 1;
+    syscall $NUMBER{fcntl}, $pipes[$_], $F_SETFL, $O_NONBLOCK;
+    # The command may change its account. Only who may inspect one of its processes can reach the pipes.
+    syscall $NUMBER{fchmod}, $pipes[$_], 0666;
   }
-  # The command may change its account. Only who may inspect one of its processes can reach the pipes.
-  chmod 0666, @command_ends;
   return unless $request->{redirects_output};
   socketpair my $copier_end, $prelude_end, $AF_UNIX, $SOCK_STREAM, 0 or die "failed to create a socket: $!\n";
   start_copier($copier_end) or die "failed to fork a process: $!\n";
 }
 
+sub give_outputs {
+  my ($uid, $gid) = @_;
+  my $has_failed = grep { syscall $NUMBER{fchown}, $_, $uid + 0, $gid + 0 } @files;
+  die "$request->{work} could not be given to its user: $!\n" if $has_failed or not chown $uid, $gid, $request->{work};
+}
+
 # Call in the child.
 sub connect_outputs {
-  syscall $NUMBER{dup3}, fileno $command_ends[$_ - 1], $_, 0 for 1 .. @command_ends;
+  syscall $NUMBER{dup3}, $command_ends[0] // $files[0], 1, 0;
+  syscall $NUMBER{dup3}, $command_ends[1] // $files[1], 2, 0;
 }
 
 # Call in the child, after its last reply: the socket to the copier replaces that to the agent.
@@ -58,41 +63,68 @@ sub connect_prelude {
 }
 
 sub close_command_ends {
-  ($prelude_end, @command_ends) = ();
+  syscall $NUMBER{close}, pop @command_ends while @command_ends;
+  undef $prelude_end;
 }
 
-sub get_stdout_file { $streams[0]{file} }
-
-sub list_open_streams { grep { $_->{pipe} } @streams }
+sub get_stdout_file { $files[0] }
 
 # Waits briefly for output, and copies it. Returns false at once if the wrapper has nothing to copy any more.
 sub copy_brief_output {
-  my @open = list_open_streams();
-  my $is_blocked = grep { length $_->{pending} } @streams;
-  return 0 unless @open or $is_blocked;
+  return 0 unless $pipes[0] or $pipes[1] or @pending;
   # At a limit on processes, we go on copying, and try again in the next round.
-  return 0 if ($is_blocked or ++$rounds > $BRIEF_ROUNDS or $copied_bytes >= $PIPE_BYTES) and start_copier();
-  pause($RETRY_SECONDS) if $is_blocked;
-  select my $readable = fd_set(map { $_->{pipe} } @open), undef, undef, $ROUND_SECONDS;
-  $copied_bytes += read_pipe($_) for grep { vec $readable, fileno $_->{pipe}, 1 } @open;
-  write_pending($_) for @streams;
+  return 0 if (@pending or ++$rounds > $BRIEF_ROUNDS or $copied_bytes >= $PIPE_BYTES) and start_copier();
+  if (@pending) { write_pending() or pause($RETRY_SECONDS) }
+  elsif (select(my $readable = $open_pipes, undef, undef, $ROUND_SECONDS) > 0) {
+    $pipes[$_] and vec $readable, $pipes[$_], 1 and copy_once($_) for 0, 1;
+  }
   return 1;
+}
+
+# Returns the number of bytes that it has copied. Returns 0 if the pipe is empty or closed, or bytes are pending.
+sub copy_once {
+  my ($stream) = @_;
+  return 0 if @pending;
+  my $count = syscall $NUMBER{read}, $pipes[$stream], $buffer, $PIPE_BYTES;
+  close_pipe($stream) if $count == 0;
+  return 0 if $count <= 0;
+  $copied_bytes += $count;
+  my $written = syscall $NUMBER{write}, $files[$stream], $buffer, $count;
+  return $count if $written == $count;
+  $written = 0 if $written < 0;
+  $pending[$stream] = substr $buffer, $written, $count - $written;
+  return write_pending() ? $count : 0;
+}
+
+# Returns false if bytes remain, and then sets `$write_errno`.
+sub write_pending {
+  for my $stream (0, 1) {
+    while (length $pending[$stream]) {
+      my $count = syscall $NUMBER{write}, $files[$stream], $pending[$stream], length $pending[$stream];
+      return !($write_errno = $! + 0 || $EIO) if $count <= 0;
+      substr $pending[$stream], 0, $count, '';
+    }
+  }
+  @pending = ();
+  return 1;
+}
+
+# Copies what the pipes hold now. The command can change their size, and with O_DIRECT each read returns only one write.
+sub drain_pipes {
+  return unless write_pending();
+  for my $stream (grep { $pipes[$_] } 0, 1) {
+    my $end_bytes = $copied_bytes + syscall $NUMBER{fcntl}, $pipes[$stream], $F_GETPIPE_SZ;
+    1 while $copied_bytes < $end_bytes and copy_once($stream);
+  }
 }
 
 # Call when the command's processes are gone. Returns 0 when all their output is in its files, or else an errno. Does
 # not wait for the pipes to close, because the command may have passed them to a process that is not its own.
 sub finish_output {
   my ($command_status) = @_;
-  close_command_ends();
-  for my $stream (@streams) {
-    if (write_pending($stream)) {
-      read_pipe($stream) if $stream->{pipe};
-      next if write_pending($stream);
-    }
-    my $errno = $! + 0;
-    start_copier() or return $request->{is_log} ? 0 : $errno;
-    last;
-  }
+  close_command_ends() if @command_ends;
+  drain_pipes() if $pipes[0] or $pipes[1] or @pending;
+  return $request->{is_log} ? 0 : $write_errno if @pending and not start_copier();
   return 0 unless $copier;
   send $control, $command_status, $MSG_NOSIGNAL;
   my $seconds = $command_status ? $FAILURE_WAIT_SECONDS : $SUCCESS_WAIT_SECONDS;
@@ -110,33 +142,19 @@ sub finish_output {
 }
 
 sub close_outputs {
-  @streams = ();
+  close_pipes() if $pipes[0] or $pipes[1] or @pending;
+  syscall $NUMBER{close}, pop @files while @files;
 }
 
-# Reads all that the pipe holds, and returns the number of pending bytes. The command can change the pipe's size, and
-# with O_DIRECT each read returns only one write.
-sub read_pipe {
-  my ($stream) = @_;
-  my ($pipe, $pending) = ($stream->{pipe}, \$stream->{pending});
-  $stream->{capacity} = fcntl $pipe, $F_GETPIPE_SZ, 0;
-  while ((my $room = $stream->{capacity} - length $$pending) > 0) {
-    my $count = sysread($pipe, $$pending, $room, length $$pending) // last;
-    next if $count;
-    delete $stream->{pipe};
-    last;
-  }
-  return length $$pending;
+sub close_pipes {
+  $pipes[$_] and close_pipe($_) for 0, 1;
+  @pending = ();
 }
 
-# Returns false if bytes remain, and then sets `$!`.
-sub write_pending {
-  my ($stream) = @_;
-  while (length $stream->{pending}) {
-    my $count = syswrite $stream->{file}, $stream->{pending} or return 0;
-    if ($count == length $stream->{pending}) { $stream->{pending} = '' }
-    else { substr $stream->{pending}, 0, $count, '' }
-  }
-  return 1;
+sub close_pipe {
+  syscall $NUMBER{close}, $pipes[$_[0]];
+  vec($open_pipes, $pipes[$_[0]], 1) = 0;
+  undef $pipes[$_[0]];
 }
 
 # The copier is a child without an exit signal, which wait4(2) ignores unless asked. So a wrapper without other children
@@ -148,105 +166,13 @@ sub start_copier {
   return 0 if $pid < 0;
   if ($pid == 0) {
     close $wrapper_end;
-    $control = $copier_end;
-    exit(eval { run_copier($prelude) } // $EIO);
+    close_command_ends();
+    my @streams = map { { file => $files[$_], pipe => $pipes[$_], pending => $pending[$_] // '' } } 0, 1;
+    exit(eval { run_copier($request, $copier_end, $prelude, @streams) } // $EIO);
   }
   ($copier, $control) = ($pid, $wrapper_end);
-  close_pipe($_) for @streams;
+  close_pipes();
   return 1;
-}
-
-sub close_pipe {
-  my ($stream) = @_;
-  delete $stream->{pipe};
-  $stream->{pending} = '';
-}
-
-# Returns the errno of the first write that has failed for good, or 0.
-sub run_copier {
-  my ($prelude) = @_;
-  $0 = 'mesozoo-copier';
-  # stream.sh kills its process group when the wrapper is gone.
-  setpgrp;
-  close $_ for $agent, *STDIN;
-  close_command_ends();
-  $SIG{$_} = 'IGNORE' for qw(PIPE XFSZ);
-  set_limit(@$_) for grep { $_->[1] == $RLIMIT_FSIZE } @{ $request->{limits} };
-  # Quotas apply to the effective account. The real one stays, so that the command cannot signal us.
-  set_uids(-1, leave_agent_account(split ' ', $request->{owner}), -1) if $request->{owner};
-  flush_stream($_) for @streams;
-  my $nap_seconds = 0;
-  while (not defined $status and my @open = list_open_streams()) {
-    my $readable = fd_set(grep {$_} $control, $prelude, map { $_->{pipe} } @open);
-    my $count = select $readable, undef, undef, $nap_seconds ? $NAP_MAX_SECONDS : undef;
-    my $fullness = 0;
-    for my $stream (grep { $count > 0 and vec $readable, fileno $_->{pipe}, 1 } @open) {
-      my $share = copy_chunk($stream) / $stream->{capacity};
-      $fullness = $share if $share > $fullness;
-    }
-    undef $prelude if $prelude and vec $readable, fileno $prelude, 1 and not redirect_stream($prelude);
-    read_status() if $control and vec $readable, fileno $control, 1;
-    $nap_seconds = $count > 0 ? choose_nap($nap_seconds, $fullness) : 0;
-    pause($nap_seconds) if $nap_seconds > $NAP_MIN_SECONDS;
-  }
-  copy_chunk($_) for list_open_streams();
-  # NFS reports a failed write only now.
-  close $_->{file} or $error ||= $! + 0 for @streams;
-  return $error;
-}
-
-# Waking us costs a writer more than its write. So while output keeps coming, we sleep between rounds, for as long as
-# the pipes stay far from full.
-sub choose_nap {
-  my ($seconds, $fullness) = @_;
-  return $seconds / 4 if $fullness > 1 / 2;
-  return $seconds if $fullness > 1 / 8;
-  return $seconds * 2 < $NAP_MAX_SECONDS ? $seconds * 2 || $NAP_MIN_SECONDS / 8 : $NAP_MAX_SECONDS;
-}
-
-# Without a status, the wrapper was killed, and we go on until the pipes close.
-sub read_status {
-  my $text;
-  if (sysread $control, $text, 3) { $status = $text }
-  else { undef $control }
-}
-
-# Copies all that is in the pipe, and returns the number of bytes.
-sub copy_chunk {
-  my ($stream) = @_;
-  my $count = read_pipe($stream);
-  fcntl $stream->{pipe}, $F_SETPIPE_SZ, $LARGE_PIPE_BYTES
-    if $stream->{pipe} and $count > $PIPE_BYTES / 4 and $stream->{capacity} < $LARGE_PIPE_BYTES;
-  flush_stream($stream);
-  return $count;
-}
-
-# A full disk blocks the command for a while. After that, or any other error, its next write fails. A service's log
-# loses the bytes instead.
-sub flush_stream {
-  my ($stream) = @_;
-  for (my $waited_seconds = 0; not write_pending($stream); $waited_seconds += $RETRY_SECONDS) {
-    my $errno = $! + 0;
-    return $stream->{pending} = '' if $request->{is_log};
-    if ($status or $waited_seconds >= $FULL_DISK_SECONDS or $errno != $ENOSPC && $errno != $EDQUOT) {
-      $error ||= $errno;
-      return close_pipe($stream);
-    }
-    read_status() if select(my $readable = fd_set($control // ()), undef, undef, $RETRY_SECONDS) > 0;
-  }
-}
-
-# The prelude (actors/agent/launch/prelude.ts) has opened a user's file as its descriptor 4, and sends `STREAM PID`.
-# Returns false when it has no more to say, or if the file cannot be opened.
-sub redirect_stream {
-  my ($prelude) = @_;
-  sysread $prelude, my $line, 32;
-  my ($number, $pid) = $line =~ /^([12]) (\d+)$/ or return 0;
-  my $stream = $streams[$number - 1];
-  copy_chunk($stream) if $stream->{pipe};
-  sysopen my $file, "/proc/$pid/fd/4", $O_WRONLY | $O_APPEND or return !close $prelude;
-  $stream->{file} = $file;
-  return syswrite $prelude, "\n";
 }
 
 1;

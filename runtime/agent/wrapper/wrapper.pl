@@ -24,7 +24,7 @@ my $role = shift;
 my ($boot, @numbers) = @ARGV;
 our %NUMBER = map { /(.*)=(.*)/ ? ($1, $2 + 0) : () } @numbers;
 our $HERE = __FILE__ =~ s{/[^/]*$}{}r;
-require "$HERE/$_" for qw(inheritance.pl launcher.pl cgroups.pl exec.pl probe.pl connection.pl output.pl sync.pl);
+require "$HERE/$_" for qw(inheritance.pl launcher.pl cgroups.pl exec.pl probe.pl connection.pl output.pl copier.pl sync.pl);
 # Read now, because an upgrade may remove the file while a command runs.
 my $HOST_STATE_SCRIPT = read_file("$HERE/../../basics/host-state.sh");
 # The names of a request's first values, in order. Perl has no JSON parser without modules, so we take each line's key.
