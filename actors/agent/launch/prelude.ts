@@ -49,7 +49,7 @@ function buildRestoreLines(carriers: readonly string[]): string[] {
 
 /**
  * Who writes the files: the prelude's own process, or the wrapper's copier
- * (runtime/agent/wrapper/output.pl), whose pipes a task in a terminal has as descriptors 5 and 6.
+ * (runtime/agent/wrapper/copier.pl), whose pipes a task in a terminal has as descriptors 5 and 6.
  */
 export type OutputWriter = 'prelude' | 'copier' | 'copierBesideTerminal';
 
