@@ -17,8 +17,12 @@ const cache = join(root, 'node_modules', '.cache', 'mesozoo');
 const COMMANDS = 'commands';
 /** Name of the bundle that users' programs import. */
 const LIBRARY = 'library';
-/** Node's cache would keep a copy of the user's modules for every sandbox that this program runs in. */
-const WORKER = 'runtime/worker/main.ts';
+/**
+ * Whether this process is a worker, which runs a user's functions. It builds no bundle, which would
+ * count toward its task's memory. It has no compile cache, which would keep a copy of the user's
+ * modules for every sandbox.
+ */
+let isWorker = false;
 
 /** Runs a short-lived command. Loads only the chunks that it needs, with V8's cached code. */
 function runCommand(source, args) {
@@ -44,13 +48,14 @@ function getCommandName(args) {
 
 /** Runs a long-lived program from a single file, so that a later upgrade cannot affect it. */
 function runProgram(source) {
+  isWorker = relative(root, source).startsWith('runtime/worker/');
   const file = findBundle(relative(root, source));
   if (file === undefined) {
     runSources(source);
     return;
   }
   mapStackTraces(file);
-  if (require('node:worker_threads').isMainThread) enableProgramCache(source);
+  if (require('node:worker_threads').isMainThread && !isWorker) enableProgramCache(source);
   require(file);
   // Otherwise Node keeps the code in memory, and saves it only at an orderly exit.
   require('node:module').flushCompileCache();
@@ -58,7 +63,6 @@ function runProgram(source) {
 
 /** Uses Node's cache, because code-cache.cjs saves after a run, when a server has changed V8's flags. */
 function enableProgramCache(source) {
-  if (relative(root, source) === WORKER) return;
   const directory = join(cache, toDirectoryName(relative(root, source)), 'compiled');
   // No other account may be able to put code there.
   const umask = process.umask(0o022);
@@ -74,8 +78,7 @@ function loadLibrary(source) {
 }
 
 function runSources(source) {
-  if (relative(root, source) !== WORKER)
-    require('node:module').enableCompileCache(join(cache, 'compiled'));
+  if (!isWorker) require('node:module').enableCompileCache(join(cache, 'compiled'));
   void import(source);
 }
 
@@ -126,7 +129,7 @@ function isUnchanged([path, mtimeMs]) {
 
 /** Builds in a child process, so that the bundler does not stay in this process's memory. */
 function buildBundle(program) {
-  if (!existsSync(join(root, 'node_modules', 'rolldown'))) return false;
+  if (isWorker || !existsSync(join(root, 'node_modules', 'rolldown'))) return false;
   try {
     mkdirSync(cache, { recursive: true });
     accessSync(cache, constants.W_OK);

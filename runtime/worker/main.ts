@@ -7,6 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { CallWorker, type WorkerHost } from '#actors/worker/call-worker.ts';
 import { WORKER_READY_FILE } from '#protocol/services/spec/worker-command.ts';
 import { systemClock } from '../basics/clock.ts';
+import { disableFastApiCalls } from '../process/v8-flags.ts';
 import { listenForAgent } from './agent-socket.ts';
 import { currentCall, FunctionRunner } from './function-runner.ts';
 import { createJournal, recordStarted, recordTimedOut } from './journal.ts';
@@ -14,6 +15,7 @@ import { buildDeclaration, DefinitionError, loadFunctions, providePackages } fro
 import { Watchdog } from './watchdog.ts';
 
 async function main([grace, concurrency, ...files]: string[], sandbox: string): Promise<void> {
+  disableFastApiCalls();
   const graceMs = Number(grace);
   const journal = openJournal(sandbox);
   providePackages();
