@@ -34,7 +34,7 @@ function setUp() {
   };
   const takeOutcomes = (durationMs?: number) =>
     take(durationMs).flatMap(({ results }) => results.map((one) => [one.sequence, one.outcome]));
-  return { clock, hosted, worker, connection, order, assign, take, takeOutcomes };
+  return { clock, hosted, worker, connection, reports, order, assign, take, takeOutcomes };
 }
 
 test('each sequence starts once, after its journal entry, and none that follows a lost order', () => {
@@ -48,6 +48,26 @@ test('each sequence starts once, after its journal entry, and none that follows 
   assign([2, 5, 7], {}, 1);
   expect(hosted.started).toEqual([1, 2, 5, 7]);
   expect(journalled).toEqual(hosted.started);
+});
+
+test('between two long synchronous functions, it reports, and obeys a kill and a stop', () => {
+  const { clock, hosted, worker, reports, order, assign, takeOutcomes } = setUp();
+  const reportedAtStart: unknown[] = [];
+  hosted.onStart = ({ sequence }) => {
+    reportedAtStart.push(reports.flatMap(({ results }) => results.map((one) => one.sequence)));
+    clock.skip(10_000);
+    worker.end(sequence, FINISHED);
+    if (sequence === 3) clock.soon(() => worker.stop());
+  };
+  assign([1, 2, 3, 4]);
+  order({ aborted: [2] });
+  expect(takeOutcomes(20_000)).toEqual([
+    [1, 'finished'],
+    [2, 'aborted'],
+    [3, 'finished'],
+    [4, 'refused'],
+  ]);
+  expect(reportedAtStart).toEqual([[], [1, 2]]);
 });
 
 test('a poll is answered at once, and assignments with their results or shortly after', () => {

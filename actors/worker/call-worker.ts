@@ -18,6 +18,8 @@ import { OutputTail } from './output-tail.ts';
 
 /** Most calls end sooner, and their results then take the state along. */
 const STATE_DELAY_MS = 50;
+/** After functions that have computed for this long, results, kills and a stop come before the next. */
+const START_SLICE_MS = 20;
 const UPDATE_INTERVAL_MS = 500;
 /** For each interval. The calls take turns. */
 const UPDATE_BYTES_MAX = 2 * limits.pageBytes;
@@ -77,6 +79,8 @@ interface RunningCall {
 export class CallWorker {
   private readonly host: WorkerHost;
   private readonly settings: WorkerSettings;
+  /** Calls that are received, and wait for their slice. */
+  private readonly pending = new Map<number, Assignment>();
   private readonly running = new Map<number, RunningCall>();
   /** Running calls that have outlasted their grace period. Only the end of the process stops them. */
   private readonly stuck = new Set<RunningCall>();
@@ -94,6 +98,7 @@ export class CallWorker {
   private failure: string | undefined;
   private isReportDue = false;
   private isDeclarationDue = false;
+  private sliceTimer: Timer | undefined;
   private stateTimer: Timer | undefined;
   private updateTimer: Timer | undefined;
   private exitTimer: Timer | undefined;
@@ -127,8 +132,12 @@ export class CallWorker {
       this.host.onAccepted();
     }
     this.acknowledge(order);
-    for (const sequence of aborted) this.kill(this.running.get(sequence));
-    if (order.after <= this.received) this.accept(assignments, new Set(aborted));
+    if (order.after <= this.received) this.accept(assignments);
+    for (const sequence of aborted) {
+      this.skip(sequence, 'aborted');
+      this.kill(this.running.get(sequence));
+    }
+    this.startPending();
     this.isDeclarationDue ||= order.needsDeclaration === true;
     if (order.isPoll) this.requestReport();
     else if (assignments.length > 0 && !this.isReportDue)
@@ -170,6 +179,7 @@ export class CallWorker {
   /** For the stop signal: starts no further call, and exits when the running ones have ended. */
   stop(): void {
     this.isStopping = true;
+    this.startPending();
     this.requestReport();
   }
 
@@ -199,26 +209,46 @@ export class CallWorker {
     this.oldest = oldest;
   }
 
-  private accept(assignments: readonly Assignment[], aborted: ReadonlySet<number>): void {
+  private accept(assignments: readonly Assignment[]): void {
     for (const assignment of assignments) {
-      const { sequence } = assignment;
-      if (sequence <= this.received) continue;
-      this.received = sequence;
-      const startedAtMs = this.host.clock.wallMs();
-      if (aborted.has(sequence) || this.isStopping) {
-        const outcome = aborted.has(sequence) ? 'aborted' : 'refused';
-        this.addResult({ sequence, outcome, startedAtMs, durationMs: 0 });
-      } else this.start(assignment, startedAtMs);
+      if (assignment.sequence <= this.received) continue;
+      this.received = assignment.sequence;
+      this.pending.set(assignment.sequence, assignment);
     }
   }
 
-  private start(assignment: Assignment, startedAtMs: number): void {
+  private startPending(): void {
+    if (this.isStopping) for (const sequence of this.pending.keys()) this.skip(sequence, 'refused');
+    if (this.sliceTimer !== undefined) return;
+    const { clock } = this.host;
+    const untilMs = clock.monotonicMs() + START_SLICE_MS;
+    for (const [sequence, assignment] of this.pending) {
+      const nowMs = clock.monotonicMs();
+      if (nowMs > untilMs) break;
+      this.pending.delete(sequence);
+      this.start(assignment, nowMs);
+    }
+    if (this.pending.size === 0) return;
+    this.sliceTimer = clock.after(0, () => {
+      this.sliceTimer = undefined;
+      this.flush();
+      this.startPending();
+    });
+  }
+
+  /** Does nothing unless the call is pending. */
+  private skip(sequence: number, outcome: 'aborted' | 'refused'): void {
+    if (this.pending.delete(sequence))
+      this.addResult({ sequence, outcome, startedAtMs: this.host.clock.wallMs(), durationMs: 0 });
+  }
+
+  private start(assignment: Assignment, monotonicStartMs: number): void {
     const { host } = this;
     const { sequence, timeoutMs } = assignment;
     const call: RunningCall = {
       assignment,
-      startedAtMs,
-      monotonicStartMs: host.clock.monotonicMs(),
+      startedAtMs: host.clock.wallMs(),
+      monotonicStartMs,
       limitTimer: undefined,
       killTimer: undefined,
       abortCause: undefined,
