@@ -154,7 +154,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     taskStore.archived = new ArchivedTasks(replica.store, deps.cipher, (id) => taskStore.get(id));
     taskStore.archivedCalls = new ArchivedCalls(replica.blocks, replica.store, deps.seal);
     const getByNumber = (number: number) => taskStore.getByNumber(number);
-    this.segments = new SegmentLog({ seal: deps.seal, random, getByNumber });
+    const wasteLengthMax = retention.segmentWasteLength;
+    this.segments = new SegmentLog({ seal: deps.seal, random, wasteLengthMax, getByNumber });
     this.uses = new UseTracker(deps, taskStore, this.historyMs);
     const reportUse = () => {
       const live = this.uses.listLive();

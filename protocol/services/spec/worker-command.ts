@@ -25,7 +25,7 @@ export function toWorkerArgv(
   return [WORKER_PROGRAM, String(concurrency), ...functions];
 }
 
-export function isWorker({ argv }: Pick<TaskRequest, 'argv'>): boolean {
+export function isWorker({ argv }: { readonly argv?: readonly string[] | undefined }): boolean {
   return argv?.[0] === WORKER_PROGRAM;
 }
 

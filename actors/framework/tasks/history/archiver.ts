@@ -144,7 +144,11 @@ export class Archiver {
     const { taskStore, retention, bundled } = this.deps;
     const { tasks, more } = selectDueTasks(taskStore, retention, bundled.ports.clock.wallMs());
     this.nextAtMs = this.nowMs + BATCH_INTERVAL_MS;
-    const calls = this.callSelector.select(taskStore.endedCalls, this.nowMs);
+    const calls = this.callSelector.select(
+      taskStore.endedCalls,
+      this.nowMs,
+      retention.callIntervalMs,
+    );
     if (tasks.length + calls.groups.length === 0) return;
     const batch = createBatch(tasks, more || calls.more);
     this.batch = batch;

@@ -24,7 +24,6 @@ const BLOCK_LENGTH_MIN = 16 * 1024;
  * wait for others, except in one batch for each interval, of which a few can be saved up.
  */
 const WORTHWHILE_CALLS = 128;
-const SMALL_BLOCKS_INTERVAL_MS = 30_000;
 const SMALL_BLOCKS_BURST = 5;
 
 export interface DueCalls {
@@ -39,7 +38,7 @@ export class CallSelector {
   /** The monotonic time at which the whole burst is available again. */
   private restedAtMs = Number.NEGATIVE_INFINITY;
 
-  select(ended: Iterable<Call>, nowMs: number): DueCalls {
+  select(ended: Iterable<Call>, nowMs: number, intervalMs: number): DueCalls {
     const byKey = new Map<string, Call[]>();
     let group: Call[] = [];
     let count = 0;
@@ -59,8 +58,8 @@ export class CallSelector {
     const large = all.filter(({ length }) => length >= WORTHWHILE_CALLS);
     const more = count === BATCH_CALLS_MAX;
     if (large.length === all.length) return { groups: all, more };
-    if (this.restedAtMs - nowMs <= (SMALL_BLOCKS_BURST - 1) * SMALL_BLOCKS_INTERVAL_MS) {
-      this.restedAtMs = Math.max(this.restedAtMs, nowMs) + SMALL_BLOCKS_INTERVAL_MS;
+    if (this.restedAtMs - nowMs <= (SMALL_BLOCKS_BURST - 1) * intervalMs) {
+      this.restedAtMs = Math.max(this.restedAtMs, nowMs) + intervalMs;
       return { groups: all, more };
     }
     // The small groups of many users must not take the room of the large ones.

@@ -8,8 +8,21 @@ export interface Retention {
   readonly count: number;
   /** The number of ended tasks that may stay in the tree while the history is not writable. */
   readonly countMax: number;
+  /** How long a few ended calls may wait for others to share their block. */
+  readonly callIntervalMs: number;
+  /**
+   * The characters of outdated rows that the segments may have. The default covers the time until
+   * ended calls are archived, so that a steady flow needs no rewriting.
+   */
+  readonly segmentWasteLength: number;
 }
-export const defaultRetention: Retention = { timeMs: 3_600_000, count: 10_000, countMax: 100_000 };
+export const defaultRetention: Retention = {
+  timeMs: 3_600_000,
+  count: 10_000,
+  countMax: 100_000,
+  callIntervalMs: 30_000,
+  segmentWasteLength: 16 * 1024 * 1024,
+};
 
 export interface HistoryLimits {
   /** Measured from the task's end. */

@@ -22,13 +22,13 @@ const SEGMENT_OVERHEAD_LENGTH = 4096;
 /** What a call may take besides its full row, before the log counts as wasteful. */
 const CALL_ALLOWANCE_LENGTH = 1500;
 const FULL_ROW_ALLOWANCE = 1.5;
-/** Covers the time until ended calls are archived, so that a steady flow needs no rewriting. */
-const WASTE_LENGTH_MAX = 16 * 1024 * 1024;
 const DELETIONS_PER_TURN = 2000;
 
 export interface SegmentLogDeps {
   readonly seal: Seal;
   readonly random: Random;
+  /** More than a segment's overhead, or the rewriting would never end. */
+  readonly wasteLengthMax: number;
   readonly getByNumber: (number: number) => Task | undefined;
 }
 
@@ -110,7 +110,7 @@ export class SegmentLog {
     for (const segment of this.segments) {
       if (count === DELETIONS_PER_TURN) break;
       if (segment.neededRows > 0) {
-        const isWasteful = this.length > this.allowedLength + WASTE_LENGTH_MAX;
+        const isWasteful = this.length > this.allowedLength + this.deps.wasteLengthMax;
         // A receipt is committed with the segment that has its call at the end of this turn.
         if (!isWasteful || budget <= 0 || segment.serial >= this.firstSerialOfTurn) break;
         for (const task of this.listNeeded(segment)) {
