@@ -22,6 +22,7 @@ import type { ClusterNode } from './nodes/node.ts';
 import { LogOracle } from './oracles/log-oracle.ts';
 import { AlertWorkload } from './workload/alerts/webhook.ts';
 import { BackfillWorkload } from './workload/backfill.ts';
+import { CallWorkload } from './workload/calls/calls.ts';
 import { FrameworkWorkload } from './workload/frameworks/frameworks.ts';
 import { OperatorsWorkload } from './workload/operators.ts';
 import { PublishWorkload } from './workload/publishes.ts';
@@ -44,6 +45,7 @@ const serviceWorkloads = {
   true: ServiceWorkload,
   shutdown: ShutdownWorkload,
   stateful: StatefulWorkload,
+  functions: CallWorkload,
 };
 
 type WorkloadWithNodes = Workload &

@@ -83,7 +83,7 @@ class Simulation {
     if (this.cluster.isUpgraded) scheduleFinalization(world, random.between(3000, 20_000));
     for (const node of this.cluster.nodes)
       world.scheduler.after(random.between(0, 300_000), () => node.process.start());
-    world.runForMs(random.between(100, 2000), () => this.hasViolation);
+    world.runForMs((profile.warmUpMs ?? 0) + random.between(100, 2000), () => this.hasViolation);
     this.injector.start();
     world.runForMs(random.between(...profile.faultPhaseMs), () => this.hasViolation);
     this.injector.heal();

@@ -54,6 +54,7 @@ const situations = {
   'a superseded attempt is killed': 'reported',
   'a task is held for the losses of its hosts': 'reported',
   'a user reads an archived task': 'reported',
+  'a call is moved to a new segment': 'reported',
 
   // Agents
   'an agent rejects a deposed master': /^log rejecting message with stale epoch/,

@@ -47,6 +47,9 @@ export type CheckerName =
   /** A batch attempt that the master has given up gets SIGKILL, and no SIGTERM. */
   | 'superseded-without-grace'
   | 'no-end-missed'
+  /** The segments in the tree give each call its latest state, and bring back no archived one. */
+  | 'segments-keep-calls'
+  | 'throttle-holds'
   /** No record or sandbox is deleted while it is in use, or within the retention time after that. */
   | 'in-use-is-kept'
   | 'epoch-fencing'

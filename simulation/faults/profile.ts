@@ -101,14 +101,16 @@ export interface Profile {
   readonly framework?: boolean;
   /** That framework has REVOCABLE_RESOURCES. */
   readonly frameworkBorrows?: boolean;
-  /** Adds users who deploy and change services, services whose agents shut down, or ones with state. */
-  readonly services?: true | 'shutdown' | 'stateful';
+  /** Adds users who deploy and change services, ones whose agents shut down, with state, or with functions. */
+  readonly services?: true | 'shutdown' | 'stateful' | 'functions';
   /** Adds clients that contend for one lock, with these session timeouts. */
   readonly locks?: { readonly clients: number; readonly timeoutsMs: readonly number[] };
   /** Adds an operator and varied tasks, and alternates busy and quiet periods. */
   readonly day?: LoadPeriods;
   /** Adds the liveness phase, which has its own masters and agents. */
   readonly liveness?: true;
+  /** Delays the faults, for a workload that can do nothing until its service is up. */
+  readonly warmUpMs?: number;
   /** Range of the duration of the fault phase. */
   readonly faultPhaseMs: readonly [number, number];
   /**
@@ -159,6 +161,8 @@ export type ProfileName =
   | 'services'
   | 'shutdown'
   | 'stateful'
+  | 'calls'
+  | 'call-failovers'
   | 'zookeeper'
   | 'observers'
   | 'clients'

@@ -1,5 +1,6 @@
 /** All profiles by name. */
 
+import { callProfiles } from './call-profiles.ts';
 import { clusterProfiles } from './cluster-profiles.ts';
 import { lendingProfiles } from './lending-profiles.ts';
 import { livenessProfiles } from './liveness-profiles.ts';
@@ -11,6 +12,7 @@ import { targetedProfiles } from './targeted-profiles.ts';
 export const profiles: Readonly<Record<ProfileName, Profile>> = {
   ...quorumProfiles,
   ...clusterProfiles,
+  ...callProfiles,
   ...lendingProfiles,
   ...routeProfiles,
   ...targetedProfiles,

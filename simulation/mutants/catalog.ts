@@ -2,6 +2,7 @@
 
 import { agentMutants } from './catalog/agent.ts';
 import { blindMutants } from './catalog/blind.ts';
+import { callMutants } from './catalog/calls.ts';
 import { clientMutants } from './catalog/client.ts';
 import { coordMutants } from './catalog/coord.ts';
 import { leaseMutants } from './catalog/leases.ts';
@@ -20,6 +21,7 @@ export const mutants: readonly Mutant[] = [
   ...schedulingMutants,
   ...agentMutants,
   ...serviceMutants,
+  ...callMutants,
   ...blindMutants,
 ];
 

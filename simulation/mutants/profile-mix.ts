@@ -13,6 +13,7 @@ const hasMasters: ProfileFilter = ({ masters }) => masters > 0;
 const hasAgents: ProfileFilter = ({ agents }) => agents > 0;
 const hasServices: ProfileFilter = ({ services, fullQueue, preemption }) =>
   Boolean(services || fullQueue || preemption);
+const hasCalls: ProfileFilter = ({ services }) => services === 'functions';
 const hasContention: ProfileFilter = ({ day, backfill, lending, fullQueue, preemption }) =>
   Boolean(day || backfill || lending || fullQueue || preemption);
 
@@ -20,6 +21,7 @@ const hasContention: ProfileFilter = ({ day, backfill, lending, fullQueue, preem
 const areas: readonly (readonly [directory: RegExp, name: string, ProfileFilter])[] = [
   [/^(actors\/coord|machines\/quorum)\//, 'coord', hasOnlyQuorum],
   [/^actors\/client\//, 'client', hasOnlyQuorum],
+  [/^actors\/worker\/|\/(calls|blocks)\/|\/(segment|call)-|\/throttles/, 'calls', hasCalls],
   [/^(actors\/framework|machines)\/services\//, 'services', hasServices],
   [/^(actors\/(master|framework)|machines\/scheduling)\//, 'master', hasMasters],
   [/^(actors|machines)\/agent\//, 'agent', hasAgents],
@@ -51,6 +53,7 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
   [/requeues|lost-tasks|host-failures/, ({ everyMs }) => everyMs.poisonTask !== undefined],
   [/^actors\/master\/.*framework|\/sdk\//, ({ target }) => target === 'client'],
   [/retention|use-tracker|sandbox-gc/, ({ retention }) => Boolean(retention)],
+  [/tasks-framework|task-store|archiver/, hasCalls],
   [/backfill/, ({ backfill }) => Boolean(backfill)],
   [/preempt/, ({ preemption }) => Boolean(preemption)],
   [/revoc|lend/, ({ lending }) => Boolean(lending)],

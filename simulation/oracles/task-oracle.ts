@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { DecodedCalls } from '#actors/framework/tasks/model/call-codec.ts';
 import type { TaskNode, TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
@@ -13,6 +14,7 @@ import { appliedOperations } from './applied-operations.ts';
 import { ElementBuffer } from './element-buffer.ts';
 import type { AppliedSlot } from './log-oracle.ts';
 import { type AttemptAllocation, findOvercommit } from './overcommit.ts';
+import { readSegment } from './segments.ts';
 import { parseRecord } from './stored-record.ts';
 
 type TaskStateData = Pick<TaskStateNode, 'state' | 'attempt'>;
@@ -26,7 +28,7 @@ export const allocatedStates: ReadonlySet<TaskState> = new Set([
   'TASK_UNREACHABLE',
 ]);
 
-/** Receives each write of a task's two znodes. */
+/** Receives each write of a task's two znodes, and each row of a call. */
 export interface TaskRecordListener {
   onCreated(taskId: string, node: TaskNode): void;
   onState(taskId: string, node: TaskStateNode): void;
@@ -39,6 +41,7 @@ export class TaskWriteReader {
   private readonly listener: TaskRecordListener | undefined;
   private readonly elements = new ElementBuffer();
   private readonly created = new Map<string, TaskNode>();
+  private readonly callIds = new Map<number, string>();
 
   constructor(listener: TaskRecordListener | undefined) {
     this.listener = listener;
@@ -48,6 +51,8 @@ export class TaskWriteReader {
   read(applied: AppliedSlot): [taskId: string, state?: TaskStateNode][] {
     const writes: [string, TaskStateNode?][] = [];
     for (const operation of this.elements.reorder(appliedOperations(applied))) {
+      const segment = readSegment(operation);
+      if (segment !== undefined) writes.push(...this.readCalls(segment));
       const [, taskId, isState] = taskPath.exec(operation.path) ?? [];
       if (taskId === undefined) continue;
       if (operation.kind === 'delete' && !isState) this.listener?.onDeleted?.(taskId);
@@ -66,6 +71,20 @@ export class TaskWriteReader {
       writes.push([taskId]);
     }
     return writes;
+  }
+
+  private *readCalls(segment: DecodedCalls): Generator<[string, TaskStateNode]> {
+    const { callIds, listener } = this;
+    for (const { number: order, state, origin } of segment.rows) {
+      if (!callIds.has(order)) {
+        const { id, submittedAtMs, template } = origin!;
+        callIds.set(order, id);
+        listener?.onCreated(id, { order, submittedAtMs, request: segment.templates[template]! });
+      }
+      listener?.onState(callIds.get(order)!, state);
+      yield [callIds.get(order)!, state];
+    }
+    for (const number of segment.removed) listener?.onDeleted?.(callIds.get(number)!);
   }
 }
 

@@ -15,6 +15,7 @@ import type {
   ProcessUsage,
 } from '#actors/ports/processes.ts';
 import { getRepository } from '#protocol/services/spec/images.ts';
+import { isWorker } from '#protocol/services/spec/worker-command.ts';
 import type { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { Scheduler } from '../core/scheduler.ts';
@@ -47,7 +48,18 @@ export interface VirtualProcess {
   endedMs?: number;
 }
 
+/** What a worker's process runs in place of a script. */
+export interface ResidentProgram {
+  readonly isReady: boolean;
+  /** Returns undefined while it does not listen. */
+  connect(agent: Lifetime, handlers: PipeHandlers): Pipe | undefined;
+  terminate(): void;
+  readReport(): string;
+  onEnd(end: ProcessEnd): void;
+}
+
 interface Running extends VirtualProcess {
+  program?: ResidentProgram | undefined;
   trapsTerm: boolean;
   /** Set between SIGSTOP and SIGCONT: what the process does when it continues. */
   whenContinued?: (() => void)[] | undefined;
@@ -83,6 +95,9 @@ export class HostProcesses {
   readonly hanging = new Set<string>();
   /** Called when a command has started. */
   onStarted: ((process: VirtualProcess) => void) | undefined;
+  startWorker:
+    | ((process: VirtualProcess, exit: (end: ProcessEnd) => void) => ResidentProgram)
+    | undefined;
   /** Called before the first signal to a process takes effect. */
   onSignal: ((process: VirtualProcess) => void) | undefined;
   /** Called for each SIGKILL from the agent. */
@@ -208,7 +223,8 @@ export class HostProcesses {
         if (process.signalledMs === undefined) this.onSignal?.(process);
         process.signalledMs ??= scheduler.nowMs;
         if (signal === 'SIGKILL') this.onKill?.(process);
-        if (signal === 'SIGTERM' && process.trapsTerm) return;
+        if (signal === 'SIGTERM') process.program?.terminate();
+        if (signal === 'SIGTERM' && (process.trapsTerm || process.program)) return;
         scheduler.after(random.between(100, 3000), () =>
           this.finish(process, { kind: 'signalled', signal }),
         );
@@ -231,7 +247,9 @@ export class HostProcesses {
       },
       usage: (identity) => this.usage(identity),
       readOutput: (sandbox, stream, offset, length) => {
-        const bytes = stream === 'report' ? undefined : this.sandboxes.get(sandbox)?.output[stream];
+        const { output, process } = this.sandboxes.get(sandbox) ?? {};
+        const report = stream === 'report' ? process?.program?.readReport() : undefined;
+        const bytes = stream === 'report' ? Buffer.from(report ?? '') : output?.[stream];
         if (bytes === undefined) return undefined;
         return { bytes: bytes.slice(offset, offset + length), size: bytes.length };
       },
@@ -241,10 +259,13 @@ export class HostProcesses {
           : undefined,
       // Scripts ignore the terminal size.
       resize: () => undefined,
-      connect: (_account, _port, handlers) => {
+      connect: (_account, target, handlers) => {
+        if (!lifetime.mayCall()) return closedPipe;
         // No script serves a connection.
-        if (lifetime.mayCall()) soon(() => handlers.closed());
-        return closedPipe;
+        const program = typeof target === 'number' ? undefined : findLive(target.sandbox)?.program;
+        const pipe = program?.connect(lifetime, handlers);
+        if (pipe === undefined) soon(() => handlers.closed());
+        return pipe ?? closedPipe;
       },
       probe: (_account, { port }, done) => {
         const isOpen = this.running().some(
@@ -253,9 +274,10 @@ export class HostProcesses {
         if (lifetime.mayCall()) soon(() => done(isOpen ? {} : { refused: 'ECONNREFUSED' }));
         return { cancel: () => undefined };
       },
-      execInTask: (_spec, handlers) => {
-        // A simulated host has no programs other than task scripts.
-        if (lifetime.mayCall()) soon(() => handlers.ended({ exitCode: 127 }));
+      execInTask: ({ sandbox }, handlers) => {
+        // A simulated host has no programs other than task scripts, and a worker's readiness check.
+        const exitCode = findLive(sandbox)?.program?.isReady ? 0 : 127;
+        if (lifetime.mayCall()) soon(() => handlers.ended({ exitCode }));
         return { ...closedPipe, resize: () => undefined, signal: () => undefined };
       },
       probeDirectory: (request, seen) => {
@@ -316,7 +338,9 @@ export class HostProcesses {
     this.options.trace.record(hostname, 'process starts', spec.sandbox);
     this.options.onStart?.(process);
     this.onStarted?.(process);
-    this.runSteps(process, script.steps, 0, script.exitCode);
+    if (isWorker(spec))
+      process.program = this.startWorker?.(process, (end) => this.finish(process, end));
+    else this.runSteps(process, script.steps, 0, script.exitCode);
     return process.identity;
   }
 
@@ -381,6 +405,7 @@ export class HostProcesses {
     );
     this.options.onEnd?.(process);
     process.input?.close();
+    process.program?.onEnd(end);
     for (const watcher of process.watchers.splice(0)) watcher(end);
   }
 

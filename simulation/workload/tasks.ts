@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { Retention } from '#actors/framework/tasks/history/options.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Resources } from '#protocol/resources/resources.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
@@ -64,6 +65,14 @@ const SPARSE_BURSTS = { thinkMs: [300, 1200] } as const;
 /** Beside services, tasks only compete for resources. */
 const BACKGROUND_OPTIONS = { thinkMs: [500, 3000], tasksMax: 8 } as const;
 
+function drawRetention(random: SeededRandom): Partial<Retention> {
+  return {
+    ...random.pick([{}, {}, { count: 0 }, { count: 5 }]),
+    callIntervalMs: random.pick([1000, 3000]),
+    segmentWasteLength: random.pick([10_000, 40_000]),
+  };
+}
+
 export interface TaskWorkloadOptions {
   readonly world: World;
   readonly logOracle: LogOracle;
@@ -79,6 +88,7 @@ export class TaskWorkload implements Workload {
   readonly launches: LaunchOracle;
   readonly agents: readonly AgentNode[];
   readonly shutdown: SimulatedShutdown;
+  readonly stateListeners: TaskOracle['stateListeners'];
   private readonly loadCycle: LoadCycle;
   private readonly isDay: boolean;
   private readonly hasBursts: boolean;
@@ -119,7 +129,8 @@ export class TaskWorkload implements Workload {
     this.cleanup = new Cleanup(this.checker.tasks);
     const taskOracle = new TaskOracle(violations, AGENT, this.checker);
     this.ends = new EndChecker(violations);
-    taskOracle.stateListeners.push(this.ends);
+    this.stateListeners = taskOracle.stateListeners;
+    this.stateListeners.push(this.ends);
     this.startEndConsumer();
     this.launches = new LaunchOracle(violations, AGENT, () => world.nowMs);
     logOracle.onSlot((slot) => {
@@ -148,17 +159,15 @@ export class TaskWorkload implements Workload {
     // A third of the runs ping their few agents like those of a large cluster
     // (docs/design/masters.md#agents-without-sessions).
     const pings = world.random.fork('cluster size').pick([{}, {}, { idlePingsPerSecond: 1 }]);
-    const retention = this.isAlone
-      ? world.random
-          .fork('retention')
-          .pick<{ count?: number }>([{}, {}, { count: 0 }, { count: 5 }])
-      : undefined;
+    const hasCalls = profile.services === 'functions';
+    const retention =
+      this.isAlone || hasCalls ? drawRetention(world.random.fork('retention')) : undefined;
     this.archivesAll = retention?.count === 0;
     const masters = numbers(profile.masters).map((number) =>
       makeMasterNode(world, number, logOracle, { ...pings, ...profile.masterTiming }, retention),
     );
     // Slow commits collect many changes, and messages to agents cross their reports.
-    if (toleratesDelays(profile) && !profile.services && !profile.day) {
+    if (toleratesDelays(profile) && (!profile.services || hasCalls) && !profile.day) {
       const delayUs = world.random.fork('distance').pick([0, 10_000, 40_000]);
       for (const { name } of masters) world.server.delay(name, delayUs);
     }

@@ -1,0 +1,21 @@
+/** What the users of functions have asked for, and have been told. */
+
+export interface SubmittedCall {
+  readonly label: string;
+  /** As written in its request, or else in its function. */
+  readonly attempts: number;
+  /** Set when the submission is acknowledged. */
+  taskId?: string;
+}
+
+export class CallRecords {
+  /** By label. */
+  readonly submitted = new Map<string, SubmittedCall>();
+  /** The labels of calls without a key whose request the network has delivered twice. */
+  readonly duplicated = new Set<string>();
+  /** The ids of the calls for which a user has sent that request. */
+  readonly killed = new Set<string>();
+  readonly requeued = new Set<string>();
+  /** By id of a command: the call on which it depends, if any. */
+  readonly commands = new Map<string, string | undefined>();
+}

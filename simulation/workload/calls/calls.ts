@@ -1,0 +1,209 @@
+/**
+ * Workload of calls: a service with functions that is deployed again and again, and its users. After
+ * the faults, the log must shrink around the calls that still wait. Then all calls must end and be
+ * archived, and the service must leave nothing behind.
+ */
+import type { CallDispatcher } from '#actors/framework/tasks/calls/dispatcher.ts';
+import type { MasterActor } from '#actors/master/master.ts';
+import { decode } from '#protocol/core/codec.ts';
+import { isWorker } from '#protocol/services/spec/worker-command.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
+import { CallChecker } from '../../checkers/calls/call-checker.ts';
+import type { SeededRandom } from '../../core/random.ts';
+import { isLeadingMaster } from '../../nodes/master.ts';
+import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
+import type { LogOracle } from '../../oracles/log-oracle.ts';
+import { type CallInput, VirtualWorker } from '../../processes/worker.ts';
+import { CallRecords } from '../../records/call-records.ts';
+import type { World } from '../../world/world.ts';
+import { type Command, CommandClient } from '../services/command-client.ts';
+import type { TaskWorkload } from '../tasks.ts';
+import type { Workload } from '../workload.ts';
+import { CallClient } from './call-client.ts';
+import { CallDrawer, declareFunctions } from './submissions.ts';
+
+const SERVICE = 'functions';
+const DIRECTORY = '/project';
+const PROBE_MS = 500;
+/** The allowed waste of the log (../tasks.ts) is worth at most this many, and a call one more. */
+const SPARE_SEGMENTS_MAX = 12;
+const WAITED_MAX = 50;
+
+export class CallWorkload implements Workload {
+  readonly nodes: readonly ClusterNode[];
+  private readonly world: World;
+  private readonly tasks: TaskWorkload;
+  private readonly random: SeededRandom;
+  private readonly records = new CallRecords();
+  private readonly checker: CallChecker;
+  private readonly user: ClusterNode<CallClient>;
+  private readonly deployments: Command[] = [];
+  private stage: 'issuing' | 'shrinking' | 'ending' | 'removing' = 'issuing';
+  private release = 0;
+  private probedAtMs = 0;
+
+  constructor(world: World, logOracle: LogOracle, tasks: TaskWorkload) {
+    const random = world.random.fork('call workload');
+    const { records } = this;
+    const checker = new CallChecker(world, records);
+    this.world = world;
+    this.tasks = tasks;
+    this.random = random;
+    this.checker = checker;
+    logOracle.onSlot((slot) => checker.log.slot(slot));
+    tasks.stateListeners.push({ onState: (id, { state }) => checker.commandStates.set(id, state) });
+    const drawer = new CallDrawer(random.fork('calls'));
+    const options = {
+      world,
+      name: 'caller',
+      random: random.fork('user'),
+      records,
+      checker,
+      drawer,
+    };
+    this.user = makeClientNode(world, options.name, (ports) => new CallClient(ports, options));
+    const queues = [this.deployments];
+    this.nodes = [
+      this.user,
+      makeClientNode(world, 'deployer', (ports) => new CommandClient(ports, queues)),
+    ];
+    this.hostWorkers();
+    this.recordDuplicates();
+    this.deploy();
+    if (random.chance(0.6)) this.repeat(12_000, () => this.deploy());
+    if (random.chance(0.3)) this.repeat(12_000, () => this.crashWorker());
+  }
+
+  stopIssuing(): void {
+    this.stage = 'shrinking';
+    this.user.process.actor!.isIssuing = false;
+  }
+
+  probe(): void {
+    const client = this.user.process.actor!;
+    if (this.world.nowMs - this.probedAtMs < PROBE_MS || client.openRequests > 0) return;
+    this.probedAtMs = this.world.nowMs;
+    const { log } = this.checker;
+    const stored = [...log.calls.values()].filter(({ isRemoved }) => !isRemoved);
+    if (this.stage === 'shrinking' && log.segments.size <= SPARE_SEGMENTS_MAX + stored.length)
+      this.stage = 'ending';
+    for (const { id, node, input, endedMs } of stored) {
+      if (endedMs !== undefined || node.chart.killRequested) continue;
+      if (input.ms === undefined) client.command('kill', id);
+      else if (node.chart.held && this.stage === 'ending') client.command('release', id);
+    }
+    if (this.stage !== 'ending' || stored.length > 0) return;
+    // The results now come from the history.
+    const unseen = [...log.calls.values()].filter(({ id }) => !client.seenEnds.has(id));
+    if (unseen.length > 0) client.wait(unseen.slice(0, WAITED_MAX).map(({ id }) => id));
+    else {
+      this.stage = 'removing';
+      const request = { name: SERVICE };
+      this.deployments.push({ endpoint: 'service.remove', request, refusals: ['NO_SERVICE'] });
+    }
+  }
+
+  isDone(): boolean {
+    return this.stage === 'removing' && this.listIncomplete().next().done === true;
+  }
+
+  describeIncomplete(): string {
+    return `calls are ${this.stage}: ${[...this.listIncomplete().take(5)].join(', ')}`;
+  }
+
+  check(): void {
+    const { records, checker, tasks, world } = this;
+    const ended = new Map(checker.log.calls.values().map(({ id, ...call }) => [id, call]));
+    for (const { spec, startedMs } of tasks.processes.byAttempt.values()) {
+      const taskId = spec.env.MESOZOO_TASK_ID!;
+      const call = ended.get(records.commands.get(taskId) ?? '');
+      if (call !== undefined && !(call.node.state === 'TASK_FINISHED' && call.endedMs! < startedMs))
+        world.violations.report('task-start-allowed', `${taskId} starts before its dependency`);
+    }
+  }
+
+  private *listIncomplete(): Generator<string> {
+    const { checker, records } = this;
+    for (const { id, node, endedMs } of checker.log.calls.values())
+      if (endedMs === undefined) yield `${id} is ${node.chart.value}`;
+    for (const taskId of records.commands.keys())
+      if (!isFinal(checker.getState(taskId) ?? 'TASK_QUEUED')) yield `${taskId} has not ended`;
+    if (checker.log.segments.size > 0) yield `${checker.log.segments.size} segments are left`;
+    for (const { sandbox, hostname } of this.listWorkers()) yield `${sandbox} runs on ${hostname}`;
+    const leader = this.tasks.nodes.find(isLeadingMaster)?.process.actor as MasterActor | undefined;
+    // biome-ignore lint/complexity/useLiteralKeys: the fields are private.
+    const framework = leader?.['leadership']?.['bundled'] as { calls?: CallDispatcher } | undefined;
+    for (const id of framework?.calls?.registry.all.keys() ?? []) yield `the leader keeps ${id}`;
+  }
+
+  private listWorkers() {
+    const processes = this.tasks.agents.flatMap(({ taskProcesses }) => taskProcesses.running());
+    return processes.filter(({ spec }) => isWorker(spec));
+  }
+
+  private hostWorkers(): void {
+    const { world, checker } = this;
+    for (const { taskProcesses } of this.tasks.agents) {
+      taskProcesses.directories.set(DIRECTORY, 'project');
+      taskProcesses.startWorker = (process, exit) => {
+        const { argv, env } = process.spec;
+        const functions = declareFunctions(Number(env.RELEASE));
+        return new VirtualWorker({
+          world,
+          random: this.random.fork(process.sandbox),
+          process,
+          declaration: { concurrency: Number(argv[1]), functions },
+          exit,
+          onStart: (start) => checker.onStart(start),
+        });
+      };
+    }
+  }
+
+  /** No master can tell a copy of a request without a key from an equal request. */
+  private recordDuplicates(): void {
+    const { server } = this.world;
+    const { onDelivered } = server;
+    const heard = new Set<string>();
+    server.onDelivered = (to, message, queue) => {
+      onDelivered?.(to, message, queue);
+      if (message.subject !== `${CLUSTER}.task.submit` || queue !== undefined) return;
+      const { input, idempotencyKey } = decode(message.payload).value;
+      if (input === undefined || idempotencyKey !== undefined) return;
+      const { label } = input as CallInput;
+      if (heard.has(`${to} ${label}`)) this.records.duplicated.add(label);
+      heard.add(`${to} ${label}`);
+    };
+  }
+
+  private deploy(): void {
+    const { random } = this;
+    if (this.deployments.length > 0) return;
+    const request = {
+      name: SERVICE,
+      cwd: DIRECTORY,
+      functions: ['functions.ts'],
+      concurrency: random.pick([1, 4, 16]),
+      count: random.pick([1, 2, 2, 3]),
+      env: { RELEASE: String(++this.release) },
+      resources: { cpus: 0.125, mem: 32 },
+      killGraceSeconds: random.pick([0.3, 2, 8]),
+      update: { minReadySeconds: 0, autoRollback: false },
+    };
+    this.deployments.push({ endpoint: 'service.apply', request });
+  }
+
+  private crashWorker(): void {
+    const { taskProcesses } = this.random.pick(this.tasks.agents);
+    const worker = taskProcesses.running().find(({ spec }) => isWorker(spec));
+    if (worker !== undefined) taskProcesses.crashProcess(worker);
+  }
+
+  private repeat(intervalMaxMs: number, action: () => void): void {
+    this.world.scheduler.after(this.random.between(0, intervalMaxMs * 1000), () => {
+      if (this.stage !== 'issuing') return;
+      action();
+      this.repeat(intervalMaxMs, action);
+    });
+  }
+}
