@@ -46,6 +46,8 @@ _POLL_SECONDS = 0.002
 _STORED_BYTES_MIN = 128 * 1024
 # What the pool has yet to take from the inbox counts against this task's memory.
 _INBOX_BYTES = 32 * 1024 * 1024
+# Sending the bytes instead costs several times as much, and would slow the pool down further.
+_INBOX_SECONDS = 0.5
 # A mapping must begin at a page, which is at most this large.
 _PAGE_BYTES = 64 * 1024
 
@@ -165,6 +167,9 @@ class _Process:
         self._tokens = tokens
         self._bell = bell
         self._inbox = None if inbox is None else open(inbox, "wb")
+        self._is_pool_busy = False
+        # The wait for the inbox would count against a call's time limit.
+        self._patience_seconds = 0 if settings["timeoutSeconds"] else _INBOX_SECONDS
         self._loader = Loader(lambda name: (p := f"{directory}/{name}", 0, os.path.getsize(p)))
         self._importer = SnapshotImporter()
         self._calls = CallRunner(settings["showsOutput"], False)
@@ -240,12 +245,9 @@ class _Process:
 
     def _store(self, pieces: list[Body], size: int) -> bytes | None:
         """Writes a pickle to the pool's inbox if it can, and returns what stands for it."""
-        if (
-            not self._inbox
-            or (found := os.fstat(self._inbox.fileno())).st_blocks * 512 > _INBOX_BYTES
-        ):
+        if not self._inbox or not self._wait_for_room(self._inbox.fileno()):
             return None
-        offset = found.st_size + -found.st_size % _PAGE_BYTES
+        offset = (end := os.fstat(self._inbox.fileno()).st_size) + -end % _PAGE_BYTES
         try:
             self._inbox.seek(offset)
             self._inbox.writelines(pieces)
@@ -254,6 +256,17 @@ class _Process:
             self._inbox = None
             return None
         return STORED.pack(offset, size)
+
+    def _wait_for_room(self, inbox: int) -> bool:
+        """A pool that has not made room in time is busy, and is not awaited again until it has."""
+        until = time.monotonic() + (0 if self._is_pool_busy else self._patience_seconds)
+        while os.fstat(inbox).st_blocks * 512 > _INBOX_BYTES:
+            if time.monotonic() >= until:
+                self._is_pool_busy = True
+                return False
+            time.sleep(_POLL_SECONDS)
+        self._is_pool_busy = False
+        return True
 
 
 def _has_state(function: FunctionType) -> bool:
