@@ -136,6 +136,7 @@ class DeadlockTest(unittest.TestCase):
         stuck = [create_task(1.5, "a"), *[create_task(0.1, "b")] * 13]
         self.assertTrue(has_room(create_task(0.7), agents, stuck))
         self.assertFalse(has_room(create_task(1), agents, stuck))
+        self.assertFalse(has_room({"request": {"resources": {"gpus": 0}}}, agents, stuck))
 
     def test_a_task_whose_call_will_find_room_frees_its_own(self) -> None:
         agents = [{"agentId": "a", "total": {"cpus": 4}}]

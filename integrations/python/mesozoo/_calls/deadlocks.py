@@ -178,7 +178,9 @@ def has_room(task: Any, agents: list[Any], stuck: list[Any]) -> bool:
 
     def get_amount(one: Any, resource: str) -> float:
         held = one.get("attempt", {}).get("resources") if one is not task else None
-        return float((held or one.get("request", {}).get("resources", {})).get(resource, 0))
+        resources = held or one.get("request", {}).get("resources", {})
+        # A request without cpus gets one.
+        return float(resources.get(resource, 1 if resource == "cpus" else 0))
 
     def fits(agent: Any, resource: str) -> bool:
         here = [one for one in stuck if one.get("attempt", {}).get("agentId") == agent["agentId"]]
