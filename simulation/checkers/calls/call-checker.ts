@@ -5,7 +5,7 @@ import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
 import { toWallMs } from '../../core/clock.ts';
 import type { CheckerName } from '../../core/violations.ts';
 import { drawClockError } from '../../nodes/node.ts';
-import type { CallStart } from '../../processes/worker.ts';
+import type { CallStart } from '../../nodes/worker.ts';
 import type { CallRecords, SubmittedCall } from '../../records/call-records.ts';
 import type { World } from '../../world/world.ts';
 import { SegmentChecker, type StoredCall, type StoredCallListener } from './segment-checker.ts';

@@ -4,7 +4,7 @@
  * worker's process or a user's request confirms.
  */
 import type { CheckerName } from '../../core/violations.ts';
-import type { CallStart } from '../../processes/worker.ts';
+import type { CallStart } from '../../nodes/worker.ts';
 import type { CallRecords } from '../../records/call-records.ts';
 import type { World } from '../../world/world.ts';
 import { formatPlace, type StoredCall } from './segment-checker.ts';

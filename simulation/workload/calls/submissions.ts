@@ -2,7 +2,7 @@
 import type { FunctionDeclaration } from '#protocol/tasks/calls/function-declaration.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { SeededRandom } from '../../core/random.ts';
-import type { CallInput } from '../../processes/worker.ts';
+import type { CallInput } from '../../nodes/worker.ts';
 
 /** The chance of each in a call, if a seed uses it at all. */
 const FEATURE_CHANCES = {

@@ -16,8 +16,8 @@ import type { Assignment, WorkerOrder } from '#protocol/tasks/calls/worker-messa
 import { SimulatedClock } from '../core/clock.ts';
 import { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
+import type { ResidentProgram, VirtualProcess } from '../processes/processes.ts';
 import type { World } from '../world/world.ts';
-import type { ResidentProgram, VirtualProcess } from './processes.ts';
 
 /** The real watchdog blames a call after three checks. */
 const WATCHDOG_MS = 750;
