@@ -105,6 +105,11 @@ export const benchmarks: readonly Benchmark[] = [
     measures: 'long output and many small files, beside cat, cp, Nomad and Slurm',
   },
   {
+    name: 'sources',
+    file: 'sources/main.ts',
+    measures: 'sending a directory to another host, beside rsync and cp',
+  },
+  {
     name: 'history',
     file: 'history/main.ts',
     measures: 'three years of jobs: disk and sacct, beside slurmdbd and the previous release',

@@ -520,6 +520,16 @@ const table = {
   },
   /** Only where user-mode-linux does not run. */
   QEMU: { suites: [], packages: { 'qemu-system-x86': 'qemu-system-x86_64' } },
+  rsync: {
+    suites: [],
+    packages: {
+      'openssh-client': 'ssh',
+      libwrap0: library('libwrap'),
+      rsync: 'rsync',
+      time: '/usr/bin/time',
+    },
+    unpacked: { 'openssh-server': 'sshd' },
+  },
   'load generators': { suites: [], packages: { 'golang-go': 'go', wrk: 'wrk' } },
 } satisfies Record<string, Prerequisite>;
 
