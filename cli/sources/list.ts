@@ -14,8 +14,12 @@ import { COMMENT_LINES, decodeText } from '#runtime/basics/user-text.ts';
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 export const IGNORE_FILE = '.mesozooignore';
-/** A marker of `submit`, a download of `--get`, and one of `cp`. */
-const TEMPORARY_PATH = /(^|\/)\.mesozoo-([0-9a-f]{32}|get-\w+|[\w-]+\.part)(\/|$)/;
+/**
+ * What mesozoo itself puts into a user's directory: a cluster's data with its passwords, a marker of
+ * `submit`, downloads, and the large arguments of Python's executor.
+ */
+const OWN_PATH =
+  /(^|\/)(\.mesozoo(-[0-9a-f]{32}|-get-\w+|-[\w-]+\.part)?|mesozoo-calls-[0-9a-f]{32})(\/|$)/;
 /** Without a repository, nobody has had a reason to ignore a file of secrets. */
 const SECRETS_NAME = /^\.env(\.|$)/;
 /** A hook sets these for its own repository, which may be another one. */
@@ -106,7 +110,7 @@ class Lister implements Listing {
   }
 
   private isExcluded(path: string): boolean {
-    return TEMPORARY_PATH.test(path) || this.ownRules?.ignores(path) === true;
+    return OWN_PATH.test(path) || this.ownRules?.ignores(path) === true;
   }
 }
 

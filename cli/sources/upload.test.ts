@@ -58,7 +58,7 @@ test('obeys ignore files, and leaves out dependencies, secrets and its own files
     'lib/data': '',
   };
   const ignored = ['a.log', 'build/a.js', 'lib/build/a.log', 'data/a', 'lib/node_modules/a/b'];
-  const own = [`.mesozoo-${'a'.repeat(32)}`, 'lib/.mesozoo-get-x1Y2/result'];
+  const own = ['.mesozoo/password', `.mesozoo-${'a'.repeat(32)}`, 'lib/.mesozoo-get-x1Y2/result'];
   const others = [...ignored, ...own, '.env', 'lib/.env.local'].map((path) => [path, 'no']);
   const { snapshot } = await upload(createDirectory({ ...kept, ...Object.fromEntries(others) }));
   expect(store.read(snapshot.id)).toEqual(kept);

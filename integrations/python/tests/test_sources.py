@@ -67,6 +67,7 @@ class SourcesTest(unittest.TestCase):
         files = {f"many/ü{at}": str(at) for at in range(400)}
         files |= {"large": "x" * 300_000, "empty": "", ".gitignore": "*.log", "a.log": ""}
         files |= {".mesozooignore": "data/", "data/set": "", "node_modules/a/b": "", ".env": ""}
+        files |= {".mesozoo/password": ""}
         write_files(self.directory, {**files, "nested/code": "", "nested/.gitignore": "code"})
         git(self.directory / "nested", "init")
         (self.directory / "large").chmod(0o750)

@@ -10,9 +10,9 @@ from pathlib import Path
 from pathspec import GitIgnoreSpec
 
 IGNORE_FILE = ".mesozooignore"
-# A marker of `submit`, downloads, and the large arguments of an executor.
-_TEMPORARY_PATH = re.compile(
-    r"(^|/)(\.mesozoo-([0-9a-f]{32}|get-\w+|[\w-]+\.part)|mesozoo-calls-[0-9a-f]{32})(/|$)"
+# A cluster's data with its passwords, a marker of `submit`, downloads, and large arguments.
+_OWN_PATH = re.compile(
+    r"(^|/)(\.mesozoo(-[0-9a-f]{32}|-get-\w+|-[\w-]+\.part)?|mesozoo-calls-[0-9a-f]{32})(/|$)"
 )
 # Without a repository, nobody has had a reason to ignore a file of secrets.
 _SECRETS_NAME = re.compile(r"\.env(\.|$)")
@@ -74,7 +74,7 @@ class _Lister:
                 yield from self.list_directory(path, levels)
 
     def _is_excluded(self, path: str) -> bool:
-        if _TEMPORARY_PATH.search(path):
+        if _OWN_PATH.search(path):
             return True
         # Git's listing has no directories, so those above the path have not been checked.
         ends = [match.end() for match in re.finditer("/|$", path)] if self._own_rules else []
