@@ -58,7 +58,7 @@ def encode_directory(directory: Directory, objects: dict[bytes, bytes]) -> bytes
         listing += entry
         count += 1
         # The cuts depend on names, so that a new file changes few listings.
-        if count >= _LISTING_ENTRIES and _compute_checksum(name) % _LISTING_ENTRIES == 0:
+        if count >= _LISTING_ENTRIES and hash_object(name)[0] < 256 // _LISTING_ENTRIES:
             listings.append(add(bytes(listing)))
             listing, count = bytearray(_LISTING), 0
     if count > 0 or not listings:
@@ -77,11 +77,3 @@ def _encode_entry(
         case Directory(mode):
             kind, parts = _DIRECTORY, [mode.to_bytes(2), encode_directory(child, objects)]
     return b"".join([bytes([kind, len(name)]), name, *parts])
-
-
-def _compute_checksum(name: bytes) -> int:
-    """The upper half of the 32-bit FNV-1a."""
-    checksum = 0x811C9DC5
-    for byte in name:
-        checksum = (checksum ^ byte) * 0x01000193 & 0xFFFFFFFF
-    return checksum >> 16
