@@ -79,6 +79,17 @@ export const callMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'journal-trusted-after-power-cut',
+    description: 'A call whose start the journal has lost counts as one that has not started.',
+    edits: [
+      {
+        file: 'actors/framework/tasks/calls/outcomes.ts',
+        find: '(exitCode ?? signal) === undefined ? undefined : ',
+        replace: '',
+      },
+    ],
+  },
+  {
     name: 'throttle-not-recovered',
     description: 'A new leader forgets which calls hold the permits of a key.',
     edits: [

@@ -80,7 +80,9 @@ export function recordResult(task: Call, reported: CallResult): Ending {
 export function recordWorkerEnd(task: Call, worker: Worker): Ending {
   const attempt = task.attempt!;
   const ended = worker.task?.attempt?.attemptId === worker.attemptId ? worker.task : undefined;
-  const journal = parseWorkerJournal(ended?.attempt?.report);
+  const { exitCode, signal, report } = ended?.attempt ?? {};
+  // Nothing syncs the journal. If the process has vanished with its host, the last starts may be missing.
+  const journal = (exitCode ?? signal) === undefined ? undefined : parseWorkerJournal(report);
   const name = `its worker${ended ? ` (task ${ended.order})` : ''}`;
   if (journal !== undefined && attempt.sequence! > journal.started)
     return describeUnstarted(`${name} has ended`);

@@ -62,6 +62,16 @@ describe('when a worker dies', () => {
   });
 });
 
+test('after a power cut, the journal does not prove that a call had not started', () => {
+  const { cluster, worker } = setUp();
+  const ids = [cluster.call(), cluster.call({ requeue: false })];
+  cluster.run(10);
+  const report = JSON.stringify({ started: 0 });
+  cluster.host.status(worker.attemptId, 'TASK_LOST', { reason: 'REASON_EXIT_UNKNOWN', report });
+  cluster.addWorker();
+  expect(cluster.listCallStates(ids)).toEqual(['FINISHED', 'LOST']);
+});
+
 test('a worker that is stopped interrupts its calls, which uses no attempt', () => {
   const { cluster, worker } = setUp();
   const ids = [cluster.call(), cluster.call({ requeue: false })];
