@@ -50,6 +50,13 @@ test('each sequence starts once, after its journal entry, and none that follows 
   expect(journalled).toEqual(hosted.started);
 });
 
+test('it aborts a call that an earlier leader has given up', () => {
+  const { hosted, order, assign } = setUp();
+  assign([1, 2]);
+  order({ epoch: 2, oldest: 2 });
+  expect(hosted.aborts).toEqual([[1, 'aborted']]);
+});
+
 test('between two long synchronous functions, it reports, and obeys a kill and a stop', () => {
   const { clock, hosted, worker, reports, order, assign, takeOutcomes } = setUp();
   const reportedAtStart: unknown[] = [];

@@ -203,9 +203,15 @@ export class CallWorker {
 
   private acknowledge({ acknowledged, oldest }: WorkerOrder): void {
     for (const sequence of acknowledged) this.unacknowledged.delete(sequence);
-    if (oldest > this.oldest)
+    if (oldest > this.oldest) {
       for (const sequence of this.unacknowledged.keys())
         if (sequence < oldest) this.unacknowledged.delete(sequence);
+      // The master has given these up. The leader that would have aborted them may be gone.
+      for (const [sequence, call] of this.running) {
+        if (sequence >= oldest) break;
+        this.kill(call);
+      }
+    }
     this.oldest = oldest;
   }
 
