@@ -48,9 +48,16 @@ export class SimulatedClock implements Clock {
   }
 
   after(delayMs: number, handler: () => void): Timer {
+    // A timer that is due while its process is paused can still be cancelled.
+    let isCancelled = false;
     const event = this.scheduler.after((delayMs * 1000) / this.error.rate, () =>
-      this.lifetime.input(handler),
+      this.lifetime.input(() => isCancelled || handler()),
     );
-    return { cancel: () => this.scheduler.cancel(event) };
+    return {
+      cancel: () => {
+        isCancelled = true;
+        this.scheduler.cancel(event);
+      },
+    };
   }
 }

@@ -50,6 +50,8 @@ export type CheckerName =
   /** The segments in the tree give each call its latest state, and bring back no archived one. */
   | 'segments-keep-calls'
   | 'throttle-holds'
+  /** A run's output follows from its steps and events, and no compensation overlaps its step. */
+  | 'workflow-true'
   /** No record or sandbox is deleted while it is in use, or within the retention time after that. */
   | 'in-use-is-kept'
   | 'epoch-fencing'

@@ -12,7 +12,7 @@ const common = {
   // Short enough for pauses and partitions to make agents unreachable, and to remove them.
   masterTiming: { pingTimeoutMs: 2000, agentRemoveTimeoutMs: 1500, agentReregisterTimeoutMs: 4000 },
   warmUpMs: 4000,
-  faultPhaseMs: [6000, 12_000],
+  faultPhaseMs: [5000, 10_000],
   // A worker that has crashed several times waits long for its restart.
   recoveryMs: 900_000,
 } as const;
@@ -22,7 +22,8 @@ export const callProfiles = {
     ...common,
     name: 'calls',
     description: 'functions are called and deployed, under all kinds of faults',
-    coords: [1, 1, 1, 1, 1, 1, 1, 3],
+    // Replication doubles the cost of a run.
+    coords: [1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 3],
     everyMs: {
       crashProcess: 5000,
       crashMaster: 6000,

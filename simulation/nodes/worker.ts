@@ -12,6 +12,7 @@ import {
 } from '#actors/worker/call-worker.ts';
 import { unpack } from '#protocol/core/codec.ts';
 import type { WorkerDeclaration } from '#protocol/tasks/calls/function-declaration.ts';
+import type { FunctionDefinition } from '#protocol/tasks/calls/function-definition.ts';
 import type { Assignment, WorkerOrder } from '#protocol/tasks/calls/worker-messages.ts';
 import { SimulatedClock } from '../core/clock.ts';
 import { Lifetime } from '../core/lifetime.ts';
@@ -55,6 +56,8 @@ export interface VirtualWorkerOptions {
   readonly random: SeededRandom;
   readonly process: VirtualProcess;
   readonly declaration: WorkerDeclaration;
+  /** Its transitions are pure, so they count as no starts. */
+  readonly workflow: FunctionDefinition;
   readonly exit: (end: ProcessEnd) => void;
   readonly onStart: (start: CallStart) => void;
 }
@@ -158,8 +161,13 @@ export class VirtualWorker implements ResidentProgram {
   }
 
   private start(assignment: Assignment): void {
-    const { world, process, onStart } = this.options;
+    const { world, process, workflow, onStart } = this.options;
     const { sequence, taskId, attempt } = assignment;
+    if (assignment.function === workflow.name) {
+      const result = JSON.stringify(workflow.run(JSON.parse(assignment.input!), null!));
+      this.worker.end(sequence, { outcome: 'finished', result });
+      return;
+    }
     const input: CallInput = JSON.parse(assignment.input!);
     const start: CallStart = { assignment, input, process, startedMs: world.nowMs };
     this.running.set(sequence, start);

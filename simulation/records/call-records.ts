@@ -1,5 +1,19 @@
 /** What the users of functions have asked for, and have been told. */
 
+import type { CallInput } from '../nodes/worker.ts';
+
+export interface RunInput extends CallInput {
+  readonly step: CallInput;
+  readonly compensation: CallInput;
+}
+
+export interface RunOutput {
+  /** The keys of the events that the machine has taken. */
+  readonly counted: readonly string[];
+  /** The result of the step. */
+  readonly ticket?: string;
+}
+
 export interface SubmittedCall {
   readonly label: string;
   /** As written in its request, or else in its function. */
@@ -16,6 +30,10 @@ export class CallRecords {
   /** The ids of the calls for which a user has sent that request. */
   readonly killed = new Set<string>();
   readonly requeued = new Set<string>();
+  /** By the label of a workflow's step: that of its compensation, and the reverse. */
+  readonly counterparts = new Map<string, string>();
+  /** By key: an event's run, and what its sender has been told. */
+  readonly events = new Map<string, { readonly taskId: string; readonly outcomes: Set<string> }>();
   /** By id of a command: the call on which it depends, if any. */
   readonly commands = new Map<string, string | undefined>();
 }

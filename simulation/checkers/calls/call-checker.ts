@@ -1,4 +1,5 @@
 /** Checks the promises about calls (docs/guarantees.md) at each commit, reply and start. */
+import { isDeepStrictEqual } from 'node:util';
 import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
 import { normalizeDependencies } from '#protocol/tasks/task-request.ts';
 import { isFinal, type TaskState } from '#protocol/tasks/task-states.ts';
@@ -8,6 +9,7 @@ import { drawClockError } from '../../nodes/node.ts';
 import type { CallStart } from '../../nodes/worker.ts';
 import type { CallRecords, SubmittedCall } from '../../records/call-records.ts';
 import type { World } from '../../world/world.ts';
+import { validateRun } from './runs.ts';
 import { SegmentChecker, type StoredCall, type StoredCallListener } from './segment-checker.ts';
 import { formatStart, type LedgerEntry, StartLedger } from './start-ledger.ts';
 
@@ -78,10 +80,20 @@ export class CallChecker implements StoredCallListener {
 
   onEnded(call: StoredCall): void {
     const { state, attempts, message } = call.node;
+    if (call.node.run !== undefined) return;
     const last = this.ledger.list(call).find(({ number }) => number === attempts);
     if (!this.isEndTrue(call, last)) {
       const starts = this.ledger.list(call).map(formatStart).join(', ');
       this.report('task-result-true', call, `ends as ${state} (${message}); its starts: ${starts}`);
+    }
+  }
+
+  /** Call at the end of the run, when the senders of events have all their replies. */
+  checkRuns(): void {
+    for (const call of this.byId.values()) {
+      if (call.node.run === undefined || call.endedMs === undefined) continue;
+      for (const text of validateRun(call, this.records, (label) => this.byLabel.get(label)))
+        this.report('workflow-true', call, text);
     }
   }
 
@@ -94,7 +106,7 @@ export class CallChecker implements StoredCallListener {
     const call = this.byId.get(taskId)!;
     const { node, endedMs = Infinity } = call;
     const isTrue = isFinal(state)
-      ? state === node.state && result === node.attempt?.result
+      ? state === node.state && isDeepStrictEqual(result, node.attempt?.result)
       : endedMs >= sentMs;
     if (!isTrue) this.report('task-reply-true', call, `is shown as ${state}, with ${result}`);
   }
@@ -106,7 +118,7 @@ export class CallChecker implements StoredCallListener {
   /** `last` is the start of its last attempt, if that has had one. */
   private isEndTrue(call: StoredCall, last: LedgerEntry | undefined): boolean {
     const { node, request, id } = call;
-    const { killed, requeued } = this.records;
+    const { killed, requeued, counterparts } = this.records;
     const isDisturbed = killed.has(id) || requeued.has(id);
     const ending = last?.abortCause === undefined ? last?.ending : undefined;
     switch (node.state) {
@@ -133,7 +145,8 @@ export class CallChecker implements StoredCallListener {
           return state !== 'TASK_FINISHED';
         });
       default:
-        return isDisturbed || request.requeue === false;
+        // A workflow kills the step of a state that it leaves.
+        return isDisturbed || request.requeue === false || counterparts.has(call.input.label);
     }
   }
 

@@ -46,6 +46,7 @@ export class StartLedger {
     this.running = [...this.running.filter(isRunning), entry];
     this.checkCount(call, entries);
     this.checkThrottle(entry);
+    this.checkCompensation(entry);
     for (const other of entries) {
       const first = other.number < number ? other : entry;
       if (other !== entry && isRunning(other) && !(isGivenUp(first) && this.mayBeGivenUp(first)))
@@ -81,6 +82,13 @@ export class StartLedger {
       const ids = sharing.map((entry) => entry.call.id).join(', ');
       this.report('throttle-holds', call, `exceeds the ${atOnce} at once of ${key}: ${ids}`);
     }
+  }
+
+  private checkCompensation(entry: LedgerEntry): void {
+    const label = this.records.counterparts.get(entry.input.label);
+    const other = this.running.find(({ input }) => input.label === label);
+    if (other !== undefined && !isGivenUp(other) && !isGivenUp(entry))
+      this.report('workflow-true', entry.call, `runs beside its counterpart ${other.call.id}`);
   }
 
   private wasInterrupted(entry: LedgerEntry): boolean {

@@ -10,16 +10,19 @@ import type { WaitReply } from '#protocol/tasks/task-completion.ts';
 import type { CallChecker } from '../../checkers/calls/call-checker.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import { CLUSTER } from '../../nodes/node.ts';
-import type { CallRecords, SubmittedCall } from '../../records/call-records.ts';
+import type { CallRecords, RunInput, SubmittedCall } from '../../records/call-records.ts';
 import { taskEnvironment } from '../../records/task-records.ts';
 import type { World } from '../../world/world.ts';
 import { transientCodes } from '../task-users/task-client.ts';
 import { type CallDrawer, getAttempts } from './submissions.ts';
+import { order } from './workflow.ts';
 
 const REPLY_TIMEOUT_MS = 3000;
 /** Shortly before the first workers declare their functions. */
 const BEGIN_MS = 3800;
-const CALLS_MAX = 100;
+const CALLS_MAX = 50;
+/** More would only repeat themselves during an outage. */
+const OPEN_REQUESTS_MAX = 6;
 const RECENT_TASKS = 12;
 const ACTIONS = {
   keyless: 4,
@@ -31,6 +34,8 @@ const ACTIONS = {
   wait: 2,
   kill: 1.5,
   requeue: 0.4,
+  run: 1.5,
+  event: 2.5,
 };
 /** Until a worker has declared the function. */
 const SUBMISSION_REFUSALS = ['NO_FUNCTION'];
@@ -67,6 +72,7 @@ export class CallClient implements Actor {
   private readonly callIds: string[] = [];
   /** Calls and commands. */
   private readonly taskIds: string[] = [];
+  private readonly runIds: string[] = [];
   private requests: RequestMultiplexer | undefined;
   private keyCount = 0;
 
@@ -78,7 +84,7 @@ export class CallClient implements Actor {
   start(): void {
     this.requests = new RequestMultiplexer(this.ports);
     followLeadingMaster(this.ports);
-    this.ports.clock.after(BEGIN_MS, () => this.next(this.options.random.pick([200, 400, 800])));
+    this.ports.clock.after(BEGIN_MS, () => this.next(this.options.random.pick([300, 600, 1000])));
   }
 
   endTurn(): void {
@@ -97,6 +103,11 @@ export class CallClient implements Actor {
     this.send({ endpoint, body: { taskId }, isSentOnce: true, refusals: COMMAND_REFUSALS });
   }
 
+  retryRun(taskId: string): void {
+    const body = { taskId };
+    this.send({ endpoint: 'workflow.retry', body, isSentOnce: true, refusals: COMMAND_REFUSALS });
+  }
+
   wait(taskIds: readonly string[]): void {
     const onReply = ({ tasks }: WaitReply, sentMs: number) => {
       for (const task of tasks) {
@@ -113,7 +124,7 @@ export class CallClient implements Actor {
     // Some requests follow at once, so that they share a commit.
     this.ports.clock.after(random.chance(0.3) ? 0 : random.between(0, slowestMs), () => {
       if (!this.isIssuing) return;
-      this.issue();
+      if (this.openRequests < OPEN_REQUESTS_MAX) this.issue();
       this.next(slowestMs);
     });
   }
@@ -135,6 +146,12 @@ export class CallClient implements Actor {
         return;
       case 'command':
         this.submitCommand(recent[random.below(RECENT_TASKS)]);
+        return;
+      case 'run':
+        if (records.submitted.size < CALLS_MAX) this.startRun();
+        return;
+      case 'event':
+        if (this.runIds.length > 0) this.disturbRun(random.pick(this.runIds.slice(-2)));
         return;
       default:
         if (records.submitted.size < CALLS_MAX) this.submit(action);
@@ -174,6 +191,47 @@ export class CallClient implements Actor {
     submitted.taskId = taskId;
     this.callIds.push(taskId);
     this.taskIds.push(taskId);
+  }
+
+  private startRun(): void {
+    const { drawer, records } = this.options;
+    const [step, compensation] = [drawer.drawInput(), drawer.drawInput()];
+    const id = this.createKey();
+    const run = { label: id, attempts: 1 };
+    for (const { label } of [step, compensation]) records.submitted.set(label, { ...run, label });
+    records.submitted.set(id, run);
+    records.counterparts.set(step.label, compensation.label).set(compensation.label, step.label);
+    const input: RunInput = { label: id, group: '', ms: 0, step, compensation };
+    const request: Request = {
+      endpoint: 'workflow.start',
+      body: { workflow: order.name, id, input },
+      refusals: SUBMISSION_REFUSALS,
+      onReply: ({ taskId }) => {
+        this.options.checker.onAcknowledged(run, taskId);
+        if (!this.runIds.includes(taskId)) this.runIds.push(taskId);
+      },
+    };
+    this.keyed.push(request);
+    this.send(request);
+  }
+
+  private disturbRun(taskId: string): void {
+    const { random, records } = this.options;
+    const type = random.weighted({ COUNT: 7, CANCEL: 2, kill: 1 })!;
+    if (type === 'kill') {
+      this.command(type, taskId);
+      return;
+    }
+    const key = this.createKey();
+    const outcomes = new Set<string>();
+    if (type === 'COUNT') records.events.set(key, { taskId, outcomes });
+    const request: Request = {
+      endpoint: 'workflow.send',
+      body: { taskId, event: { type, key }, idempotencyKey: key, timeoutSeconds: 1 },
+      onReply: ({ outcome }) => outcomes.add(outcome),
+    };
+    this.keyed.push(request);
+    this.send(request);
   }
 
   private submitCommand(dependency: string | undefined): void {

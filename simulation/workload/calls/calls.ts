@@ -21,6 +21,7 @@ import type { TaskWorkload } from '../tasks.ts';
 import type { Workload } from '../workload.ts';
 import { CallClient } from './call-client.ts';
 import { CallDrawer, declareFunctions } from './submissions.ts';
+import { order } from './workflow.ts';
 
 const SERVICE = 'functions';
 const DIRECTORY = '/project';
@@ -89,7 +90,8 @@ export class CallWorkload implements Workload {
       this.stage = 'ending';
     for (const { id, node, input, endedMs } of stored) {
       if (endedMs !== undefined || node.chart.killRequested) continue;
-      if (input.ms === undefined) client.command('kill', id);
+      if (node.run?.error?.name === 'WorkerDiedError') client.retryRun(id);
+      else if (input.ms === undefined) client.command('kill', id);
       else if (node.chart.held && this.stage === 'ending') client.command('release', id);
     }
     if (this.stage !== 'ending' || stored.length > 0) return;
@@ -113,6 +115,7 @@ export class CallWorkload implements Workload {
 
   check(): void {
     const { records, checker, tasks, world } = this;
+    checker.checkRuns();
     const ended = new Map(checker.log.calls.values().map(({ id, ...call }) => [id, call]));
     for (const { spec, startedMs } of tasks.processes.byAttempt.values()) {
       const taskId = spec.env.MESOZOO_TASK_ID!;
@@ -153,6 +156,7 @@ export class CallWorkload implements Workload {
           random: this.random.fork(process.sandbox),
           process,
           declaration: { concurrency: Number(argv[1]), functions },
+          workflow: order,
           exit,
           onStart: (start) => checker.onStart(start),
         });

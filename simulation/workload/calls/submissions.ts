@@ -3,6 +3,7 @@ import type { FunctionDeclaration } from '#protocol/tasks/calls/function-declara
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import type { CallInput } from '../../nodes/worker.ts';
+import { order } from './workflow.ts';
 
 /** The chance of each in a call, if a seed uses it at all. */
 const FEATURE_CHANCES = {
@@ -27,6 +28,7 @@ type Feature = keyof typeof FEATURE_CHANCES;
 export function declareFunctions(release: number): FunctionDeclaration[] {
   return [
     { name: 'plain' },
+    { name: order.name, workflow: order.workflow },
     { name: 'retried', retry: { attempts: 3, delaySeconds: 0.1 }, timeoutSeconds: 20 + release },
     { name: 'limited', throttle: { by: 'group', atOnce: 2 } },
     { name: 'paced', throttle: { perSecond: 5 } },
@@ -68,7 +70,7 @@ export class CallDrawer {
       ...(name === 'plain' && this.has('throttle') && { throttle }),
       ...(dependency !== undefined && this.has('dependency') && { dependsOn: [dependency] }),
       ...(this.has('held') && { held: true }),
-      ...(this.has('delayed') && { beginAtMs: wallMs + random.pick([3500, 10_000]) }),
+      ...(this.has('delayed') && { beginAtMs: wallMs + random.pick([3500, 6000]) }),
     };
   }
 
