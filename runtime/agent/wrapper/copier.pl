@@ -6,16 +6,12 @@ our (%NUMBER, $agent);
 my ($ENOSPC, $EDQUOT, $RLIMIT_FSIZE) = (28, 122, 1);
 my ($F_SETPIPE_SZ, $F_GETPIPE_SZ, $O_WRONLY, $O_APPEND) = (1031, 1032, 1, 02000);
 # Only a pipe that fills up is enlarged, because an ordinary account has a budget for all its pipes.
-my ($PIPE_BYTES, $LARGE_PIPE_BYTES, $PAGE_BYTES) = (1 << 16, 1 << 18, 4096);
-# A writer that keeps its pipe busy has this many reads copied before we look at anything else.
-my $BURST_READS = 64;
+my ($PIPE_BYTES, $LARGE_PIPE_BYTES) = (1 << 16, 1 << 18);
 my ($NAP_MIN_SECONDS, $NAP_MAX_SECONDS) = (0.0001, 0.004);
 my ($FULL_DISK_SECONDS, $RETRY_SECONDS) = (60, 0.2);
 # A stream has `file`, the `pipe` while that is open, its `capacity`, and the `pending` bytes between the two.
 # `$control` connects us to the wrapper. Its one message is the command's status.
 my (@streams, $request, $control, $status, $error);
-# The address of a page in `$buffer`. The kernel copies whole pages faster.
-my ($buffer, $address);
 
 # Returns the errno of the first write that has failed for good, or 0. The streams have descriptors.
 sub run_copier {
@@ -38,7 +34,6 @@ sub run_copier {
     my $fullness = 0;
     for my $stream (grep { $count > 0 and vec $readable, fileno $_->{pipe}, 1 } @open) {
       my $share = copy_chunk($stream) / $stream->{capacity};
-      copy_burst($stream) if $share > 1 / 2;
       $fullness = $share if $share > $fullness;
     }
     undef $prelude if $prelude and vec $readable, fileno $prelude, 1 and not redirect_stream($prelude);
@@ -85,25 +80,6 @@ sub copy_chunk {
     if $stream->{pipe} and $count > $PIPE_BYTES / 4 and $stream->{capacity} < $LARGE_PIPE_BYTES;
   flush_stream($stream);
   return $count;
-}
-
-# Copies for as long as the pipe refills, with no other call between the reads and writes.
-sub copy_burst {
-  my ($stream) = @_;
-  return unless $stream->{pipe};
-  $buffer //= "\0" x ($LARGE_PIPE_BYTES + $PAGE_BYTES);
-  $address //= (unpack('J', pack 'p', $buffer) + $PAGE_BYTES - 1) & ~($PAGE_BYTES - 1);
-  my ($pipe, $file) = (fileno $stream->{pipe}, fileno $stream->{file});
-  for (1 .. $BURST_READS) {
-    my $count = syscall $NUMBER{read}, $pipe, $address, $LARGE_PIPE_BYTES;
-    return if $count <= 0;
-    my $written = syscall $NUMBER{write}, $file, $address, $count;
-    if ($written < $count) {
-      $stream->{pending} = substr unpack("P$count", pack 'J', $address), $written < 0 ? 0 : $written;
-      return flush_stream($stream);
-    }
-    return if $count < $PIPE_BYTES;
-  }
 }
 
 # Reads all that the pipe holds, and returns the number of pending bytes. The command can change the pipe's size, and
