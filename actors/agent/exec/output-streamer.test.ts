@@ -50,6 +50,14 @@ describe('reading output', () => {
     return world.messages('outputRead').at(-1);
   };
 
+  it('says if the engine of a container may have discarded a part', () => {
+    const world = running();
+    world.processes.write('a.1', 'stdout', '0123456789');
+    expect(read(world, 0, 4)).not.toHaveProperty('mayHaveGap');
+    Object.assign(world.processes, { mayLackOutput: () => true });
+    expect(read(world, 0, 4)).toMatchObject({ size: 10, mayHaveGap: true });
+  });
+
   it('returns a chunk and the size', () => {
     const world = running();
     world.processes.write('a.1', 'stdout', '0123456789');

@@ -79,3 +79,16 @@ it('a full disk frees the reserve, and then the files of the failed task that fi
     'saved',
   ]);
 }, 120_000);
+
+it('a disk whose inodes run low has no headroom', async () => {
+  const disk = mkdtempSync(join(tmpdir(), 'mesozoo-reserve-'));
+  onTestFinished(() => rmSync(disk, { recursive: true }));
+  const check = `import { checkHeadroom } from ${JSON.stringify(join(import.meta.dirname, 'disk-reserve.ts'))};
+    console.log(checkHeadroom('.') ?? 'free');`;
+  const line = `mount -t tmpfs -o size=16m,nr_inodes=1000 tmpfs "$2" && cd "$2" &&
+    for last in 900 960; do touch $(seq $last) && "$0" --input-type=module -e "$1"; done`;
+  const ownMounts = process.getuid?.() === 0 ? '-m' : '-rm';
+  const args = [ownMounts, 'sh', '-c', line, process.execPath, check, disk];
+  const { stdout } = await promisify(execFile)('unshare', args);
+  expect(stdout).toMatch(/^free\nthe disk is nearly full: free some inodes/);
+}, 120_000);
