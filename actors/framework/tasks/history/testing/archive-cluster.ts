@@ -5,6 +5,7 @@ import type { SaveCallback } from '#actors/ports/actor.ts';
 import type { HistoryChange, HistoryStore } from '#actors/ports/history-store.ts';
 import type { HistoryView } from '#protocol/tasks/history-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import { treePaths } from '#protocol/znodes/paths.ts';
 import { CallCluster } from '../../calls/testing/call-cluster.ts';
 import { MemoryHistory } from '../memory-store.ts';
 import type { HistoryLimits } from '../options.ts';
@@ -89,6 +90,20 @@ export class ArchiveCluster<Store extends HistoryStore = Disk> extends CallClust
       if (round === 120) throw new Error('the calls are not archived');
       this.run(500);
     }
+  }
+
+  /** Returns the code with which the request is refused, if it is. */
+  getCode(name: string, request: object): string | undefined {
+    return this.refusal(name, request)?.code;
+  }
+
+  listSegments(): string[] {
+    return [...this.coord.nodes.keys()].filter((path) => path.startsWith(`${treePaths.calls}/`));
+  }
+
+  listResults(taskIds: readonly string[]): unknown[] {
+    const { tasks } = this.ask('task.wait', { taskIds }) as unknown as TaskReplies['wait'];
+    return tasks.map(({ result }) => result);
   }
 
   countUsed(): number {
