@@ -102,7 +102,8 @@ export class SourceFetch {
     const batches: ObjectHash[][] = [];
     const requested = new Set<ObjectHash>();
     let roomBytes = 0;
-    for (const { entry } of items) {
+    // Clients upload in this order, so the master can return their batches as they are.
+    for (const { entry } of items.toSorted((a, b) => (a.path < b.path ? -1 : 1))) {
       if (entry.kind !== 'file') continue;
       for (const [index, hash] of entry.chunks.entries()) {
         if (requested.has(hash) || this.packs.find(hash) !== undefined) continue;

@@ -9,6 +9,8 @@ import type {
 } from '#actors/ports/source-store.ts';
 import type { Keyring } from '#protocol/auth/keyring.ts';
 import { getProgramArgs } from '../../process/programs.ts';
+import { expectBulkData } from '../../process/v8-flags.ts';
+import { countBuffers } from './buffers.ts';
 import type { ThreadReply, ThreadRequest } from './thread.ts';
 
 export class DiskSourceStore implements SourceStore {
@@ -44,12 +46,14 @@ export class DiskSourceStore implements SourceStore {
   }
 
   private startThread(): Worker {
+    expectBulkData();
     const [file, source] = getProgramArgs('source-store');
     const options = { argv: [source], workerData: this.directory, execArgv: [] };
     return new Worker(file, options).on('message', ({ number, outcome }: ThreadReply) => {
       const done = this.waiting.get(number)!;
       this.waiting.delete(number);
       done(outcome);
+      if ('value' in outcome) countBuffers(outcome.value);
     });
   }
 }

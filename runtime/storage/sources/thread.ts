@@ -5,6 +5,8 @@ import type { SourceOperation, SourceOutcome, SourceRequest } from '#actors/port
 import { Seal } from '#actors/shared/auth/seal.ts';
 import type { Keyring } from '#protocol/auth/keyring.ts';
 import { systemRandom } from '../../basics/random.ts';
+import { expectBulkData } from '../../process/v8-flags.ts';
+import { countBuffers } from './buffers.ts';
 import { PackDirectory } from './pack-directory.ts';
 
 export interface ThreadRequest {
@@ -21,6 +23,8 @@ export interface ThreadReply {
 
 const CACHE_IDLE_MS = 30_000;
 
+expectBulkData();
+
 let keyring: Keyring;
 const files = new PackDirectory(workerData as string, () => store.reset());
 const store: PackStore = new PackStore({
@@ -33,6 +37,8 @@ const idleTimer = setTimeout(() => store.clearCaches(), CACHE_IDLE_MS);
 
 async function serve({ name, request }: ThreadRequest): Promise<SourceOutcome> {
   const outcome = store.run(name, request);
+  countBuffers(request);
+  if ('value' in outcome) countBuffers(outcome.value);
   const { amounts, hasLostObjects } = outcome;
   if (name !== 'verify' || 'error' in outcome || 'missing' in (outcome.value as object))
     return outcome;

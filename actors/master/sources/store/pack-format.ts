@@ -5,7 +5,6 @@
  */
 import type { Random } from '#actors/ports/actor.ts';
 import type { Seal } from '#actors/shared/auth/seal.ts';
-import { decompressBatch } from '#actors/shared/source-batches.ts';
 import { anyText, bytes, integer, list, record, unpackChecked } from '#protocol/core/checks.ts';
 import { pack } from '#protocol/core/codec.ts';
 import { formatVersions, isSupported } from '#protocol/core/formats.ts';
@@ -80,10 +79,9 @@ export function decodePackHeader(
   return { owner: header.owner, objects };
 }
 
-/** Returns undefined if the pack is damaged. */
-export function decodePackObjects(seal: Seal, file: Uint8Array): Uint8Array[] | undefined {
-  const batch = seal.unsealBytes(file.subarray(getHeaderEnd(file)));
-  return batch && decompressBatch(batch, 'zstd');
+/** Returns the batch in zstd, or undefined if the pack is damaged. */
+export function decodePackBatch(seal: Seal, file: Uint8Array): Uint8Array | undefined {
+  return seal.unsealBytes(file.subarray(getHeaderEnd(file)));
 }
 
 function getHeaderEnd(start: Uint8Array | undefined): number {

@@ -3,10 +3,11 @@ import type { Random } from '#actors/ports/actor.ts';
 import type { StoredAmount } from '#actors/ports/source-store.ts';
 import type { Seal } from '#actors/shared/auth/seal.ts';
 import { BoundedMap } from '#actors/shared/bounded-map.ts';
+import { decompressBatch } from '#actors/shared/source-batches.ts';
 import { assert } from '#protocol/core/errors.ts';
 import type { ObjectHash } from '#protocol/sources/objects.ts';
 import type { SourceTotals } from '#protocol/sources/tree.ts';
-import { decodePackHeader, decodePackObjects, type ObjectSummary } from './pack-format.ts';
+import { decodePackBatch, decodePackHeader, type ObjectSummary } from './pack-format.ts';
 
 /** The methods throw DISK_FULL or DISK_FAILED. */
 export interface PackFiles {
@@ -87,6 +88,18 @@ export class PackIndex {
     return found && this.load(found.pack)?.[found.position];
   }
 
+  /** Returns all objects of the pack as a batch in zstd, or undefined if it turns out to be damaged. */
+  readBatch(pack: Pack): Uint8Array | undefined {
+    const file = this.deps.files.read(pack.name);
+    const batch = file && decodePackBatch(this.deps.seal, file);
+    if (batch !== undefined) return batch;
+    // Its objects now count as missing, so another master or the next upload replaces them.
+    this.forget(pack);
+    this.unreadable.add(pack.name);
+    this.hasLostObjects = true;
+    return undefined;
+  }
+
   /** Writes a result of `encodePack`. */
   add(file: Uint8Array, receivedAtMs: number): Pack {
     const { files, seal, random } = this.deps;
@@ -118,20 +131,14 @@ export class PackIndex {
   }
 
   private load(pack: Pack): readonly Uint8Array[] | undefined {
-    const { files, seal } = this.deps;
     let objects = this.cache.get(pack);
     if (objects === undefined) {
-      const file = files.read(pack.name);
-      objects = file && decodePackObjects(seal, file);
+      const batch = this.readBatch(pack);
+      if (batch === undefined) return undefined;
+      objects = decompressBatch(batch, 'zstd');
     }
     this.cache.delete(pack);
-    if (objects !== undefined) this.cache.set(pack, objects);
-    else {
-      // Its objects now count as missing, so another master or the next upload replaces them.
-      this.forget(pack);
-      this.unreadable.add(pack.name);
-      this.hasLostObjects = true;
-    }
+    this.cache.set(pack, objects);
     return objects;
   }
 

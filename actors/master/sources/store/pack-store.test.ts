@@ -1,4 +1,4 @@
-import { gzipSync } from 'node:zlib';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { beforeEach, expect, test } from 'vitest';
 import { Seal } from '#actors/shared/auth/seal.ts';
 import { compressBatch, hashObject } from '#actors/shared/source-batches.ts';
@@ -126,6 +126,19 @@ test.each([
     }
   };
   expect(verifyLevels).toThrow(unit);
+});
+
+test("a request for a client's batch gets its bytes, unless they are damaged", () => {
+  const source = createTestSource({ a: 'one', b: 'two' });
+  const [first, second, root] = source.objects.values();
+  const batch = zstdCompressSync(encodeBatch([first!, second!]));
+  put(compressBatch([root!]));
+  put(batch);
+  const hashes = encodeHashes([first!, second!].map(hashObject));
+  expect(store.read({ owner, id: source.id, hashes })).toEqual({ batch, count: 2 });
+  [...files.contents.values()].at(-1)!.subarray(-8).fill(0);
+  expect(store.read({ owner, id: source.id, hashes })).toBeUndefined();
+  expect(upload(source)).toBe(2);
 });
 
 test('a sweep spares an upload in progress, and what its directories refer to', () => {

@@ -25,7 +25,7 @@ import {
 } from '#protocol/sources/objects.ts';
 import { buildSource, type SourceItem, splitIntoChunks } from '#protocol/sources/tree.ts';
 import { decodePackHeader, encodePack } from './pack-format.ts';
-import { type PackDeps, PackIndex, type StoredObject } from './pack-index.ts';
+import { type Pack, type PackDeps, PackIndex, type StoredObject } from './pack-index.ts';
 import { Sweep } from './sweep.ts';
 import { verifySource } from './verify.ts';
 
@@ -135,6 +135,11 @@ export class PackStore implements SourceOperations {
     if (!wanted.every(isMember))
       throw new MesozooError('NOT_ALLOWED', `an object is not a part of the source ${id}`);
     const selected = takeBatch(wanted.map((hash) => this.index.find(owner, hash)!));
+    const whole = findWholePack(selected);
+    if (whole !== undefined) {
+      const batch = this.index.readBatch(whole);
+      return batch && { batch, count: selected.length };
+    }
     const objects = this.readAll(owner, selected);
     if (selected.some(({ hash }) => !objects.has(hash))) return undefined;
     for (const object of objects.values())
@@ -220,6 +225,16 @@ export class PackStore implements SourceOperations {
     }
     return true;
   }
+}
+
+/**
+ * Returns the pack that has exactly these chunks, in this order. An agent that fetches a new source
+ * asks for the client's batches, and their compression is most of the cost of a read.
+ */
+function findWholePack(objects: readonly StoredObject[]): Pack | undefined {
+  const pack = objects[0]?.pack;
+  const isSame = (object: StoredObject, at: number) => object.isChunk && object === objects[at];
+  return pack?.objects.length === objects.length && pack.objects.every(isSame) ? pack : undefined;
 }
 
 /** Returns as many of the first objects as fit into a batch. */
