@@ -18,6 +18,7 @@ test('a kill is neither sent nor resent before it is committed', () => {
   const launch = {
     isCommitted: true,
     chart: { value: 'killing' },
+    framework: { launchOwner: {} },
     info: {},
     killGraceMs: 0,
   } as Launch;
