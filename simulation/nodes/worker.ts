@@ -18,27 +18,11 @@ import { SimulatedClock } from '../core/clock.ts';
 import { Lifetime } from '../core/lifetime.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { ResidentProgram, VirtualProcess } from '../processes/processes.ts';
+import type { CallInput } from '../records/call-records.ts';
 import type { World } from '../world/world.ts';
 
 /** The real watchdog blames a call after three checks. */
 const WATCHDOG_MS = 750;
-
-export interface CallInput {
-  /** Unique to one submitted call. */
-  readonly label: string;
-  /** The key of a throttle. */
-  readonly group: string;
-  /** Without it, the function never ends by itself. */
-  readonly ms?: number | undefined;
-  /** The function throws in this many attempts. */
-  readonly failures?: number | undefined;
-  readonly isPermanent?: boolean | undefined;
-  /** It ends the process instead of throwing. */
-  readonly crashes?: boolean | undefined;
-  /** It keeps the event loop. */
-  readonly blocks?: boolean | undefined;
-  readonly ignoresSignal?: boolean | undefined;
-}
 
 /** One start of a function. Checkers treat it as ground truth. */
 export interface CallStart {
@@ -164,8 +148,7 @@ export class VirtualWorker implements ResidentProgram {
     const { world, process, workflow, onStart } = this.options;
     const { sequence, taskId, attempt } = assignment;
     if (assignment.function === workflow.name) {
-      const result = JSON.stringify(workflow.run(JSON.parse(assignment.input!), null!));
-      this.worker.end(sequence, { outcome: 'finished', result });
+      this.worker.end(sequence, computeTransition(workflow, assignment));
       return;
     }
     const input: CallInput = JSON.parse(assignment.input!);
@@ -224,5 +207,14 @@ export class VirtualWorker implements ResidentProgram {
     if (!this.running.delete(sequence)) return;
     start.ending = ending;
     this.worker.end(sequence, ending);
+  }
+}
+
+function computeTransition(workflow: FunctionDefinition, { input }: Assignment): CallEnding {
+  try {
+    return { outcome: 'finished', result: JSON.stringify(workflow.run(JSON.parse(input!), null!)) };
+  } catch (thrown) {
+    const { name, message } = thrown as Error;
+    return { outcome: 'failed', error: { name, message } };
   }
 }

@@ -1,6 +1,21 @@
 /** What the users of functions have asked for, and have been told. */
 
-import type { CallInput } from '../nodes/worker.ts';
+export interface CallInput {
+  /** Unique to one submitted call. */
+  readonly label: string;
+  /** The key of a throttle. */
+  readonly group: string;
+  /** Without it, the function never ends by itself. */
+  readonly ms?: number | undefined;
+  /** The function throws in this many attempts. */
+  readonly failures?: number | undefined;
+  readonly isPermanent?: boolean | undefined;
+  /** It ends the process instead of throwing. */
+  readonly crashes?: boolean | undefined;
+  /** It keeps the event loop. */
+  readonly blocks?: boolean | undefined;
+  readonly ignoresSignal?: boolean | undefined;
+}
 
 export interface RunInput extends CallInput {
   readonly step: CallInput;

@@ -7,10 +7,10 @@ import { buildCallRequest } from '#actors/framework/tasks/model/calls.ts';
 import type { TaskStateNode } from '#actors/framework/tasks/model/task-codec.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
-import type { CallInput } from '../../nodes/worker.ts';
 import { appliedOperations } from '../../oracles/applied-operations.ts';
 import type { AppliedSlot } from '../../oracles/log-oracle.ts';
 import { isSegmentPath, readSegment } from '../../oracles/segments.ts';
+import type { CallInput } from '../../records/call-records.ts';
 import type { World } from '../../world/world.ts';
 
 export interface StoredCall {

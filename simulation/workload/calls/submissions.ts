@@ -2,7 +2,7 @@
 import type { FunctionDeclaration } from '#protocol/tasks/calls/function-declaration.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { SeededRandom } from '../../core/random.ts';
-import type { CallInput } from '../../nodes/worker.ts';
+import type { CallInput } from '../../records/call-records.ts';
 import { order } from './workflow.ts';
 
 /** The chance of each in a call, if a seed uses it at all. */

@@ -3,8 +3,7 @@ import { assign, setup } from 'xstate';
 import { defineWorkflow, fromFunction } from '#actors/shared/workflows/definition.ts';
 import { toWorkflowFunction } from '#actors/shared/workflows/workflow-function.ts';
 import type { FunctionDefinition } from '#protocol/tasks/calls/function-definition.ts';
-import type { CallInput } from '../../nodes/worker.ts';
-import type { RunInput, RunOutput } from '../../records/call-records.ts';
+import type { CallInput, RunInput, RunOutput } from '../../records/call-records.ts';
 
 const machine = setup({
   types: {
