@@ -1,14 +1,13 @@
 /** A laptop, and a server with a default cluster and sshd. They share only a link. */
-import { copyFileSync, globSync, readFileSync, statSync } from 'node:fs';
-import { tryRead, tryReadText } from '#runtime/basics/try-read.ts';
+import { copyFileSync } from 'node:fs';
 import { which } from '#supervisor/core/programs.ts';
 import type { LabHost } from '#tests/hosts/lab/host.ts';
 import type { Lab } from '#tests/hosts/lab/lab.ts';
 import { quote } from '#tests/hosts/lab/shell.ts';
-import { cpuTimeWithChildrenMs } from '../load/cpu-time.ts';
 
 /** On each host's ext4. */
 export const WORK = '/var/lib/bench';
+const TICK_MS = 10;
 const LINK_BYTES = `$(awk '/eth0:/ { print $2 + $10 }' /proc/net/dev)`;
 
 export interface Cost {
@@ -18,6 +17,7 @@ export interface Cost {
   readonly serverCpuMs: number;
   /** In both directions, with the headers of all layers. */
   readonly linkBytes: number;
+  readonly clientCpuMs: number;
   readonly clientMib: number;
 }
 
@@ -54,19 +54,19 @@ export class Hosts {
 
   /** Runs a command on the laptop. */
   async measure(command: string): Promise<Cost> {
-    const readCpuMs = () => cpuTimeWithChildrenMs(this.listServerPids());
-    const beforeMs = readCpuMs();
+    const beforeMs = await this.readServerCpuMs();
     const output = await this.laptop.runOk(
       `set -e; cd ${WORK}; bytes=${LINK_BYTES}; start=$EPOCHREALTIME
-      /usr/bin/time -f %M -o peak ${command}
+      /usr/bin/time -f '%M %U %S' -o peak ${command}
       echo $start $EPOCHREALTIME $bytes ${LINK_BYTES} $(<peak)`,
     );
     const lines = output.split('\n');
-    const [start, end, before, after, peakKib] = lines.pop()!.split(' ').map(Number);
+    const [start, end, before, after, peakKib, user, system] = lines.pop()!.split(' ').map(Number);
     return {
       stdout: lines.join('\n'),
       wallMs: (end! - start!) * 1000,
-      serverCpuMs: readCpuMs() - beforeMs,
+      serverCpuMs: (await this.readServerCpuMs()) - beforeMs,
+      clientCpuMs: (user! + system!) * 1000,
       linkBytes: after! - before!,
       clientMib: peakKib! / 1024,
     };
@@ -79,20 +79,19 @@ export class Hosts {
   }
 
   /** Returns the highest memory that a master has had so far. */
-  readMasterPeakMib(): number {
-    const masters = this.listServerPids().filter((pid) =>
-      /\bmaster\b/.test(tryReadText(`/proc/${pid}/cmdline`) ?? ''),
+  async readMasterPeakMib(): Promise<number> {
+    const lines = await this.server.runOk(
+      `for pid in $(pgrep -f '[m]aster'); do grep VmHWM /proc/$pid/status; done`,
     );
-    const readKib = (pid: number) =>
-      /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1];
-    return Math.max(...masters.map(readKib).map(Number)) / 1024;
+    return Math.max(...lines.match(/\d+/g)!.map(Number)) / 1024;
   }
 
-  private listServerPids(): number[] {
-    const readNamespace = (path: string) => tryRead(() => statSync(`${path}/ns/net`).ino);
-    const own = readNamespace(this.server.path('/proc/1'));
-    return globSync('/proc/[0-9]*')
-      .filter((path) => readNamespace(path) === own)
-      .map((path) => Number(path.slice('/proc/'.length)));
+  /** Includes the processes that have ended, as the children of others. */
+  private async readServerCpuMs(): Promise<number> {
+    const ticks = await this.server.runOk(
+      `cat /proc/[0-9]*/stat 2>/dev/null | sed 's/.*) //' |
+      awk '{ sum += $12 + $13 + $14 + $15 } END { print sum }'`,
+    );
+    return Number(ticks) * TICK_MS;
   }
 }

@@ -47,9 +47,9 @@ const lab = await Lab.open({ packageFile: options.package });
 try {
   const hosts = await Hosts.start(lab);
   await hosts.measure(`${PLAIN} -- true`);
-  record("master's peak before", 'MiB', hosts.readMasterPeakMib());
+  record("master's peak before", 'MiB', await hosts.readMasterPeakMib());
   for (let round = 0; round < rounds; round++) await measureRound(hosts);
-  record("master's peak after", 'MiB', hosts.readMasterPeakMib());
+  record("master's peak after", 'MiB', await hosts.readMasterPeakMib());
 } finally {
   await lab.close();
 }
@@ -90,6 +90,8 @@ function recordRun(name: string, plain: Cost, ours: Cost, rsync: Cost): void {
   record('plain submit: time', 'ms', plain.wallMs);
   record("plain submit: client's peak", 'MiB', plain.clientMib);
   record(`${name}: added time`, 'ms', ours.wallMs - plain.wallMs, rsync.wallMs);
+  record(`${name}: client's added cpu`, 'ms', ours.clientCpuMs - plain.clientCpuMs);
+  record(`${name}: server's added cpu`, 'ms', ours.serverCpuMs - plain.serverCpuMs);
   const addedBytes = ours.linkBytes - plain.linkBytes;
   record(`${name}: added bytes`, 'kB', addedBytes / 1000, rsync.linkBytes / 1000);
   record(`${name}: client's peak`, 'MiB', ours.clientMib);
