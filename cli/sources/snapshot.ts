@@ -23,6 +23,7 @@ import {
   objectTypes,
 } from '#protocol/sources/objects.ts';
 import { type BuiltSource, buildSource, type SourceItem } from '#protocol/sources/tree.ts';
+import { countMovedBytes } from '#runtime/process/v8-flags.ts';
 import { HashCache, toStamp } from './hash-cache.ts';
 import { type Environment, IGNORE_FILE, listSource } from './list.ts';
 import { formatBytes, formatCount } from './sizes.ts';
@@ -140,6 +141,7 @@ function openFile(root: string, path: string): number {
 /** The result is shorter than it should be if the file has shrunk. */
 function readObject(descriptor: number, fileBytes: number, index: number): Uint8Array {
   const object = Buffer.allocUnsafe(1 + getChunkBytes(fileBytes, index));
+  countMovedBytes(object.length);
   object[0] = objectTypes.chunk;
   let length = 1;
   for (let count = -1; count !== 0 && length < object.length; length += count) {

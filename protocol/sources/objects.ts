@@ -71,19 +71,29 @@ export function getChunkBytes(fileBytes: number, index: number): number {
   return Math.min(CHUNK_BYTES, fileBytes - index * CHUNK_BYTES);
 }
 
+/** Fills one buffer, because a client encodes every entry for each submission. */
 export function encodeEntry(entry: Entry): Uint8Array {
-  const name = Buffer.from(entry.name);
-  validateEntry(entry, name.length);
-  const head = Uint8Array.of(entryKinds.indexOf(entry.kind), name.length);
+  const nameBytes = Buffer.byteLength(entry.name);
+  validateEntry(entry, nameBytes);
+  const encoded = Buffer.allocUnsafe(2 + nameBytes + measureContent(entry));
+  encoded[0] = entryKinds.indexOf(entry.kind);
+  encoded[1] = nameBytes;
+  let at = 2 + encoded.write(entry.name, 2);
   if (entry.kind === 'link') {
-    const target = Buffer.from(entry.target);
-    return Buffer.concat([head, name, encodeNumber(target.length, 2), target]);
+    at = encoded.writeUInt16BE(Buffer.byteLength(entry.target), at);
+    encoded.write(entry.target, at);
+    return encoded;
   }
-  const content =
-    entry.kind === 'file'
-      ? [encodeNumber(entry.size, 4), encodeHashes(entry.chunks)]
-      : [encodeHashes([entry.hash])];
-  return Buffer.concat([head, name, encodeNumber(entry.mode, 2), ...content]);
+  at = encoded.writeUInt16BE(entry.mode, at);
+  if (entry.kind === 'file') at = encoded.writeUInt32BE(entry.size, at);
+  encoded.write(entry.kind === 'file' ? entry.chunks.join('') : entry.hash, at, 'hex');
+  return encoded;
+}
+
+/** Returns the size of what follows an entry's name. */
+function measureContent(entry: Entry): number {
+  if (entry.kind === 'link') return 2 + Buffer.byteLength(entry.target);
+  return entry.kind === 'file' ? 6 + entry.chunks.length * HASH_BYTES : 2 + HASH_BYTES;
 }
 
 /** `entries` are results of `encodeEntry`, in the order of `compareNames`. */
