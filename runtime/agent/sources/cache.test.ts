@@ -13,7 +13,10 @@ async function fillCache(bytesMax: number, names: readonly string[]): Promise<So
   const cache = new SourceCache(directory, bytesMax);
   for (const name of names) {
     await cache.write(`${name}.objects`, '');
-    await cache.write(`${name}.manifest`, encodeHeader([`${name}.objects`]));
+    await cache.write(
+      `${name}.manifest`,
+      encodeHeader({ copyBytes: 0, packs: [`${name}.objects`] }),
+    );
   }
   return cache;
 }
@@ -34,6 +37,14 @@ test('the least recently used files go first, except those of a pinned manifest'
   }
   cache.evict(100 * MIB);
   expect(readdirSync(cache.directory)).toEqual([]);
+});
+
+test('what the disk has no room for is refused, after the unused files have been evicted', async () => {
+  const cache = await fillCache(6 * MIB, ['unused']);
+  cache.requireSpace(MIB);
+  expect(listPacks(cache)).toEqual(['unused.objects']);
+  expect(() => cache.requireSpace(2 ** 60)).toThrow('has no room');
+  expect(listPacks(cache)).toEqual([]);
 });
 
 test('a manifest without its pack is not used, and a partial file does not outlast a restart', async () => {

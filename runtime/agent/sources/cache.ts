@@ -18,9 +18,11 @@ import {
 } from 'node:fs';
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { MIB } from '#protocol/core/units.ts';
 import { succeeds } from '../../basics/try-read.ts';
-import { parsePacks } from './manifest.ts';
+import { measureDiskSpace } from '../host/disk-space.ts';
+import { type ManifestHeader, parseHeader } from './manifest.ts';
 
 const PARTIAL_SUFFIX = '.part';
 /** The least that a file counts for, which limits their number. */
@@ -32,8 +34,8 @@ export type FileKind = 'manifest' | 'objects' | 'data';
 
 interface CachedFile {
   readonly bytes: number;
-  /** Of a manifest, once they have been read. */
-  packs?: readonly string[];
+  /** Of a manifest, once it has been read. */
+  header?: ManifestHeader;
 }
 
 /** Keeps files in the cache, also such that do not exist yet. */
@@ -97,7 +99,7 @@ export class SourceCache {
   /** Marks a manifest and its packs as used. Returns false, and removes it, if one of them is gone. */
   use(manifest: string): boolean {
     if (!this.has(manifest)) return false;
-    const packs = this.listPacks(manifest);
+    const packs = this.readHeader(manifest)?.packs;
     if (packs !== undefined && [manifest, ...packs].every((name) => this.touch(name))) return true;
     this.remove(manifest);
     return false;
@@ -124,6 +126,7 @@ export class SourceCache {
 
   async write(name: string, content: Uint8Array | string): Promise<void> {
     await using partial = this.createPartial();
+    this.requireSpace(content.length);
     await using file = await open(this.getPath(partial.name), 'wx');
     await file.chmod(0o644);
     await file.writeFile(content);
@@ -142,13 +145,31 @@ export class SourceCache {
     }
   }
 
+  /** Whether that much can be written without taking the agent's headroom, if need be after evicting. */
+  makeSpace(bytes: number): boolean {
+    const measureMissing = () => bytes - measureDiskSpace(this.directory).spareBytes;
+    const missingBytes = measureMissing();
+    if (missingBytes <= 0) return true;
+    this.evict(missingBytes);
+    return measureMissing() <= 0;
+  }
+
+  /** Like `makeSpace`, but throws DISK_FULL. */
+  requireSpace(bytes: number): void {
+    if (this.makeSpace(bytes)) return;
+    throw new MesozooError(
+      'DISK_FULL',
+      `the agent's disk has no room for ${Math.ceil(bytes / MIB)} MiB: free some space, and try again`,
+    );
+  }
+
   /** Evicts what exceeds the cache's size, and at least `missingBytes`, as far as it is unused. */
   evict(missingBytes = 0): void {
     const targetBytes = Math.min(this.bytesMax, this.bytes - missingBytes);
     if (this.bytes <= targetBytes) return;
     const pinned = new Set([...this.pins].flatMap((names) => [...names]));
     for (const name of [...pinned].filter((one) => one.endsWith('.manifest')))
-      for (const pack of this.listPacks(name) ?? []) pinned.add(pack);
+      for (const pack of this.readHeader(name)?.packs ?? []) pinned.add(pack);
     for (const name of this.files.keys()) {
       if (this.bytes <= targetBytes) return;
       if (!pinned.has(name)) this.remove(name);
@@ -156,9 +177,9 @@ export class SourceCache {
   }
 
   /** Returns undefined if the manifest is missing or cannot be read. */
-  listPacks(manifest: string): readonly string[] | undefined {
+  readHeader(manifest: string): ManifestHeader | undefined {
     const file = this.files.get(manifest);
-    if (file === undefined || file.packs !== undefined) return file?.packs;
+    if (file === undefined || file.header !== undefined) return file?.header;
     succeeds(() => {
       let header = '';
       while (!header.includes('\0')) {
@@ -166,9 +187,9 @@ export class SourceCache {
         if (more === '') return;
         header += more;
       }
-      file.packs = parsePacks(header);
+      file.header = parseHeader(header);
     });
-    return file.packs;
+    return file.header;
   }
 
   /** The time of the file keeps the order for the next agent process. */

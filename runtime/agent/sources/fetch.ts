@@ -21,6 +21,7 @@ import { ObjectPacks } from './object-packs.ts';
 
 const REQUESTS_AT_ONCE = 4;
 const RETRY_MS = 250;
+const BLOCK_BYTES = 4096;
 const SLICE_ENTRIES = 2_000;
 /** An object's first byte is its type. */
 const CHUNK_PREFIX_BYTES = 1;
@@ -179,6 +180,10 @@ export class SourceFetch {
       if (lines.push(encodeManifestEntry(describe(item))) % SLICE_ENTRIES === 0) await nextTurn();
     // The packs of the directories are listed too, so that they stay for the next version.
     const packs = new Set([...positions.keys(), ...this.packs.listUsed()]);
-    return encodeHeader([...packs]) + lines.join('');
+    const copyBytes = items.reduce(
+      (sum, { entry }) => sum + BLOCK_BYTES + (entry.kind === 'file' ? entry.size : 0),
+      0,
+    );
+    return encodeHeader({ copyBytes, packs: [...packs] }) + lines.join('');
   }
 }

@@ -54,9 +54,11 @@ export async function selectInputs(
   sourceManifest: string,
   patterns: readonly string[] | undefined,
 ): Promise<InstallInputs> {
-  const { packs, entries } = parseManifest(await readFile(cache.getPath(sourceManifest), 'utf8'));
+  const { entries, ...header } = parseManifest(
+    await readFile(cache.getPath(sourceManifest), 'utf8'),
+  );
   const { all, inputs } = await matchEntries(entries, patterns);
-  const read = (entry: ManifestEntry) => readBeginning(cache, packs, entry);
+  const read = (entry: ManifestEntry) => readBeginning(cache, header.packs, entry);
   const selected = new Map([...findStandIns(all, inputs, read), ...inputs]);
   for (const path of [...selected.keys()])
     for (let above = dirname(path); above !== '.' && !selected.has(above); above = dirname(above))
@@ -71,7 +73,7 @@ export async function selectInputs(
     variableNames: ordered
       .filter(({ path }) => EXPANDED_FILE.test(path))
       .flatMap((entry) => listVariableNames(read(entry))),
-    manifest: encodeHeader(packs) + ordered.map(encodeManifestEntry).join(''),
+    manifest: encodeHeader(header) + ordered.map(encodeManifestEntry).join(''),
   };
 }
 

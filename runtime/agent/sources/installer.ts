@@ -24,6 +24,7 @@ import { runProgram } from '../wrapper/launcher.ts';
 import { getFileName, type Pins, type SourceCache } from './cache.ts';
 import { type InstallInputs, selectInputs } from './install-inputs.ts';
 import { buildInstallSpec, type InstallSpec } from './install-spec.ts';
+import { formatHeader } from './manifest.ts';
 import { SharedWork, untilAborted } from './shared-work.ts';
 import type { Staging } from './staging.ts';
 import { runOnTree } from './trees.ts';
@@ -44,7 +45,15 @@ for name in node npm pnpm python python3 uv; do path=$(command -v $name) && set 
 
 export type InstallProcesses = Pick<
   Processes,
-  'launch' | 'abandon' | 'watch' | 'find' | 'signal' | 'readOutput' | 'fetchImage' | 'removeSandbox'
+  | 'launch'
+  | 'abandon'
+  | 'watch'
+  | 'find'
+  | 'signal'
+  | 'readOutput'
+  | 'fetchImage'
+  | 'measureSandboxes'
+  | 'removeSandbox'
 >;
 
 export interface InstallerDeps {
@@ -129,7 +138,7 @@ export class Installer {
   private selectInputs({ source, settings }: InstallRequest): Promise<InstallInputs> {
     const { cache } = this.deps;
     // A source that is fetched again has the same name, but other packs.
-    const key = JSON.stringify([source, cache.listPacks(source), settings.inputs]);
+    const key = JSON.stringify([source, cache.readHeader(source), settings.inputs]);
     if (!this.selections.has(key)) {
       const selection = selectInputs(cache, source, settings.inputs);
       selection.catch(() => this.selections.delete(key));
@@ -188,13 +197,18 @@ export class Installer {
     await using dataFile = cache.createPartial();
     try {
       await writeFile(cache.getPath(inputsFile.name), inputs.manifest);
-      await staging.copy({ sandbox, user, manifests: [inputsFile.name] }, signal);
+      await staging.copy({ sandbox, user, manifests: [inputsFile.name], bytes: 0 }, signal);
       const failure = await this.run({ ...spec, sandbox }, signal);
       signal.throwIfAborted();
       if (failure !== undefined) return failure;
       const data = getFileName(owner, randomUUID(), 'data');
       const tree = { directory: staging.getWork(sandbox), sandbox, user };
-      await runOnTree(cache.directory, tree, 'pack', [manifestFile.name, dataFile.name, data]);
+      const copyBytes = await new Promise<number>((measured) =>
+        processes.measureSandboxes([sandbox], (sizes) => measured(sizes.get(sandbox) ?? 0)),
+      );
+      cache.requireSpace(copyBytes);
+      const header = formatHeader({ copyBytes, packs: [data] });
+      await runOnTree(cache.directory, tree, 'pack', [manifestFile.name, dataFile.name, header]);
       cache.commit(dataFile.name, data);
       cache.commit(manifestFile.name, manifest);
       return undefined;

@@ -2,7 +2,7 @@
  * A *manifest* lists the entries of a tree, and where their bytes are in the *packs* of the cache.
  * trees.pl reads it, and writes that of an install's result. Its fields end in NUL:
  *
- * - the names of the packs, separated by spaces;
+ * - the disk space that a copy takes, in bytes, and the names of the packs, separated by spaces;
  * - the sandbox in which an install has made the tree, or nothing;
  * - three for each entry, of which a directory precedes its contents: `KIND MODE MTIME [DIGEST]`,
  *   the path, and the detail.
@@ -20,13 +20,23 @@ export interface ManifestEntry {
   readonly digest?: string | undefined;
 }
 
-export interface Manifest {
+export interface ManifestHeader {
+  readonly copyBytes: number;
   readonly packs: readonly string[];
+}
+
+export interface Manifest extends ManifestHeader {
   readonly entries: Iterable<ManifestEntry>;
 }
 
-export function encodeHeader(packs: readonly string[]): string {
-  return `${packs.join(' ')}\0\0`;
+/** Returns the first field. */
+export function formatHeader({ copyBytes, packs }: ManifestHeader): string {
+  return [copyBytes, ...packs].join(' ');
+}
+
+/** Returns the fields before the entries, for a tree that no install has made. */
+export function encodeHeader(header: ManifestHeader): string {
+  return `${formatHeader(header)}\0\0`;
 }
 
 export function encodeManifestEntry(entry: ManifestEntry): string {
@@ -35,13 +45,14 @@ export function encodeManifestEntry(entry: ManifestEntry): string {
 }
 
 /** `text` may end after the first field. */
-export function parsePacks(text: string): string[] {
-  return text.slice(0, text.indexOf('\0')).split(' ').filter(Boolean);
+export function parseHeader(text: string): ManifestHeader {
+  const [copyBytes, ...packs] = text.slice(0, text.indexOf('\0')).split(' ');
+  return { copyBytes: Number(copyBytes), packs };
 }
 
 /** The entries are parsed as they are read, and can be read once. */
 export function parseManifest(text: string): Manifest {
-  return { packs: parsePacks(text), entries: parseEntries(text) };
+  return { ...parseHeader(text), entries: parseEntries(text) };
 }
 
 function* parseEntries(text: string): Generator<ManifestEntry> {

@@ -122,10 +122,8 @@ export class LocalSources implements Sources {
         manifests.push(result);
       }
       context = 'its source cannot be copied';
-      const bytes = await this.staging.copy(
-        { sandbox, user, manifests, directory, hasUris },
-        signal,
-      );
+      const bytes = manifests.reduce((sum, one) => sum + this.cache.readHeader(one)!.copyBytes, 0);
+      await this.staging.copy({ sandbox, user, manifests, bytes, directory, hasUris }, signal);
       this.copies.add(sandbox, { user, manifests, bytes });
       return undefined;
     } catch (error) {

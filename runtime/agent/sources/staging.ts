@@ -26,6 +26,8 @@ export interface CopyRequest {
   readonly user: User | undefined;
   /** Of two entries with one path, that of the earlier manifest is created. */
   readonly manifests: readonly string[];
+  /** The disk space that the copy takes. */
+  readonly bytes: number;
   /** The working directory, which the tree must have. */
   readonly directory?: string | undefined;
   /** The sandbox has the files of the task's URIs already. */
@@ -36,6 +38,8 @@ export class Staging {
   private readonly options: StagingOptions;
   private readonly cache: SourceCache;
   private readonly directory: string;
+  /** The copies in progress, which never reject, and their sizes. */
+  private readonly running = new Map<Promise<unknown>, number>();
 
   /** `root` is the closed directory that has the cache too. */
   constructor(root: string, cache: SourceCache, options: StagingOptions) {
@@ -49,8 +53,26 @@ export class Staging {
     return getFullWork(join(this.options.sandboxes, sandbox));
   }
 
-  /** Resolves with the bytes that the copy takes. Changes no sandbox once `signal` is aborted. */
-  async copy(request: CopyRequest, signal: AbortSignal): Promise<number> {
+  /** Changes no sandbox once `signal` is aborted. */
+  async copy(request: CopyRequest, signal: AbortSignal): Promise<void> {
+    const { cache, running } = this;
+    const { bytes } = request;
+    // We do not know how far the other copies are, so only their end shows whether this one fits.
+    while (running.size > 0 && !cache.makeSpace(running.values().reduce((a, b) => a + b, bytes)))
+      await Promise.race(running.keys());
+    signal.throwIfAborted();
+    cache.requireSpace(bytes);
+    const { promise: ended, resolve } = Promise.withResolvers<void>();
+    running.set(ended, bytes);
+    try {
+      await this.fill(request, signal);
+    } finally {
+      running.delete(ended);
+      resolve();
+    }
+  }
+
+  private async fill(request: CopyRequest, signal: AbortSignal): Promise<void> {
     const { sandbox, user, manifests } = request;
     const directory = join(this.directory, randomUUID());
     closeDirectory(dirname(this.directory));
@@ -58,14 +80,13 @@ export class Staging {
     try {
       if (user !== undefined) chownSync(directory, user.uid, user.gid);
       const tree = { directory, sandbox, user };
-      const bytes = Number(await runOnTree(this.cache.directory, tree, 'copy', manifests));
+      await runOnTree(this.cache.directory, tree, 'copy', manifests);
       if (user !== undefined) chownSync(directory, process.getuid!(), process.getgid!());
       signal.throwIfAborted();
       checkTree(directory, request.directory);
       const work = this.getWork(sandbox);
       if (request.hasUris) moveFetchedFiles(work, directory);
       renameSync(directory, this.clearWork(sandbox));
-      return bytes;
     } catch (error) {
       this.options.discard(directory);
       throw error;

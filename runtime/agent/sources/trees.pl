@@ -5,9 +5,9 @@
 #
 # It starts as the agent in the tree's directory, opens the cache, and then becomes the account OWNER (`UID GID GROUP...`,
 # or empty for the agent's own). NAME is that of the tree's sandbox. FILEs are in the directory CACHE.
-#   copy MANIFEST...          creates the entries, of which the first with a path wins; prints the bytes that they take
+#   copy MANIFEST...          creates the entries, of which the first with a path wins
 #   prune MANIFEST...         removes the entries that are still as `copy` has created them
-#   pack MANIFEST DATA NAME   stores the tree in two new files, of which DATA will be renamed to the last argument
+#   pack MANIFEST DATA HEADER stores the tree in two new files; HEADER is the manifest's first field
 use strict;
 
 my ($numbers, $owner, $cache_path, $sandbox, $action, @files) = @ARGV;
@@ -25,7 +25,7 @@ my (@pack_names, $packed_sandbox, %descriptors);
 
 umask 0;
 opendir my $cache, $cache_path or die "$cache_path: $!\n";
-my $data_name = $action eq 'pack' && pop @files;
+my $header = $action eq 'pack' && pop @files;
 my @handles = map { open my $handle, $action eq 'pack' ? '>' : '<', "$cache_path/$_" or die "$_: $!\n"; $handle } @files;
 chmod 0644, @handles if $action eq 'pack';
 enter_account(leave_agent_account(split ' ', $owner)) if $owner;
@@ -37,7 +37,7 @@ $actions{$action}->(@handles);
 sub visit_entries {
   my ($manifest, $visit) = @_;
   chomp((my $packs, $packed_sandbox) = map { scalar readline $manifest } 1, 2);
-  @pack_names = split ' ', $packs;
+  (undef, @pack_names) = split ' ', $packs;
   my %skipped;
   while (defined(my $head = readline $manifest)) {
     my ($path, $detail) = (scalar readline($manifest), scalar readline($manifest));
@@ -50,15 +50,14 @@ sub visit_entries {
 }
 
 sub copy_trees {
-  my ($bytes, $is_overlay) = (0, 0);
+  my $is_overlay;
   for my $manifest (@_) {
     visit_entries($manifest, sub {
       my ($kind, $mode, $mtime, $path, $detail) = @_;
-      $bytes += $BLOCK_BYTES;
       if ($kind eq 'directory') { return 1 if mkdir $path, $mode | 0700 }
       elsif ($kind eq 'link') { return 1 if symlink relocate($detail), $path }
       elsif ((my $file = syscall $NUMBER{openat}, $AT_FDCWD, $path, $O_NEW, $mode) >= 0) {
-        $bytes += $kind eq 'file' ? copy_extents($file, $path, $detail) : write_text($file, $path, read_text($kind, $detail));
+        $kind eq 'file' ? copy_extents($file, $path, $detail) : write_text($file, $path, read_text($kind, $detail));
         syscall $NUMBER{utimensat}, $file, 0, my $times = pack('q4', $mtime, 0, $mtime, 0), 0;
         return syscall($NUMBER{close}, $file) == 0 || die "$path: $!\n";
       }
@@ -67,15 +66,13 @@ sub copy_trees {
     });
     $is_overlay = 1;
   }
-  print $bytes;
 }
 
 sub copy_extents {
   my ($file, $path, $extents) = @_;
-  my ($total, @numbers) = (0, split ' ', $extents);
+  my @numbers = split ' ', $extents;
   while (my ($index, $offset, $length) = splice @numbers, 0, 3) {
     my ($pack, $position) = (open_pack($index), pack 'q', $offset);
-    $total += $length;
     while ($length > 0) {
       my $count = syscall $NUMBER{copy_file_range}, $pack, $position, $file, 0, $length + 0, 0;
       # Some file systems and system call filters lack the call that shares blocks.
@@ -84,13 +81,11 @@ sub copy_extents {
       $length -= $count;
     }
   }
-  return $total;
 }
 
 sub write_text {
   my ($file, $path, $text) = @_;
   syscall($NUMBER{write}, $file, $text, length $text) == length $text or die "$path: it could not be written ($!)\n";
-  return length $text;
 }
 
 sub read_text {
@@ -156,7 +151,7 @@ sub has_content {
 
 sub pack_tree {
   my ($manifest, $data) = @_;
-  print $manifest "$data_name\0$sandbox\0";
+  print $manifest "$header\0$sandbox\0";
   pack_directory($manifest, $data, '');
   for my $handle ($manifest, $data) {
     # Turning the buffer off flushes it.

@@ -17,16 +17,16 @@ export interface Tree {
   readonly user: User | undefined;
 }
 
-/** Resolves with what the script has printed. Rejects with NO_FILE. */
+/** Rejects with NO_FILE. */
 export async function runOnTree(
   cache: string,
   { directory, sandbox, user }: Tree,
   action: 'copy' | 'prune' | 'pack',
   files: readonly string[],
-): Promise<string> {
+): Promise<void> {
   const script = [findProgram('perl'), SCRIPT, getKernelNumbers().join(' ')];
   const argv = [...script, formatOwner(user), cache, sandbox, action, ...files];
   const { status, output } = await runProgram(argv, { directory });
-  if (status === 0) return output;
+  if (status === 0) return;
   throw new MesozooError('NO_FILE', output.trim().slice(-MESSAGE_MAX) || `exit code ${status}`);
 }
