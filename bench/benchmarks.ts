@@ -89,6 +89,7 @@ export const benchmarks: readonly Benchmark[] = [
     measures: "Python's executor, beside submitit on Slurm and HyperQueue",
   },
   { name: 'calls', file: 'calls/main.ts', measures: 'Calls of functions, beside BullMQ' },
+  { name: 'workflows', file: 'workflows/main.ts', measures: 'workflows, beside DBOS and Restate' },
   {
     name: 'python-pool',
     file: 'python/pool.ts',

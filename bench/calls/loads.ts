@@ -23,7 +23,7 @@ export const loads = {
 } satisfies Record<string, Load>;
 
 /** Long enough for the last calls to reach both histories. */
-const ARCHIVING_MS = 4000;
+export const ARCHIVING_MS = 4000;
 
 export interface Round {
   readonly cpuMicroseconds: number;

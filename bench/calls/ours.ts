@@ -1,5 +1,5 @@
 /** A cluster with one agent, whose one worker serves project/functions.ts. */
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { type Client, connect } from '#cli/client.ts';
 import { pause, startCluster, type TestCluster } from '#tests/cluster/harness.ts';
 import { withDescendants } from '../coord/process-tree.ts';
@@ -12,7 +12,11 @@ export interface Ours extends Contender {
   readonly runPlain: RunCall;
 }
 
-export async function startOurs(size: { coords: number; masters: number }): Promise<Ours> {
+/** `file` is served instead of project/functions.ts. */
+export async function startOurs(
+  size: { coords: number; masters: number },
+  file = join(import.meta.dirname, 'project/functions.ts'),
+): Promise<Ours> {
   const cluster = await startCluster({ ...size, agents: 1, closesSessions: true });
   const client = await connect({ nats: cluster.natsUrl });
   const nats = await cluster.client();
@@ -24,8 +28,8 @@ export async function startOurs(size: { coords: number; masters: number }): Prom
   };
   await request('service.apply', {
     name: 'worker',
-    functions: ['functions.ts'],
-    cwd: join(import.meta.dirname, 'project'),
+    functions: [basename(file)],
+    cwd: dirname(file),
     concurrency: CONCURRENCY,
   });
   while ((await request('task.functions', {})).functions.length === 0) await pause(100);
