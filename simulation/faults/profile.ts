@@ -4,7 +4,7 @@
  */
 
 import type { CoordLimits } from '#actors/coord/config/limits.ts';
-import type { MasterTiming } from '#actors/master/config/options.ts';
+import type { MasterLimits, MasterTiming } from '#actors/master/config/options.ts';
 import type { SeededRandom } from '../core/random.ts';
 import type { NetworkSettings } from '../network/settings.ts';
 import type { LoadPeriods } from './load-cycle.ts';
@@ -70,6 +70,7 @@ export interface Profile {
   /** Faults that strike one node aim at a node of this kind. */
   readonly target?: 'agent' | 'client';
   readonly masterTiming?: Partial<MasterTiming>;
+  readonly masterLimits?: Partial<MasterLimits>;
   readonly agents: number;
   readonly znodeClients: number;
   /** Number of clients that use ZooKeeper's protocol over TCP. */

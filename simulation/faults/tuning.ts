@@ -120,7 +120,10 @@ export function drawTuning(random: SeededRandom, profile: Profile): Tuning {
       ...draw<MasterTiming>(random, { batchUnreachableTimeoutMs: [0, 0, 3000, 8000] }, 0.4),
       ...profile.masterTiming,
     },
-    masterLimits: draw(random.fork('master'), masterLimits, timingChance),
+    masterLimits: {
+      ...draw(random.fork('master'), masterLimits, timingChance),
+      ...profile.masterLimits,
+    },
     agentTiming: draw(random.fork('agent'), agentTiming, timingChance),
   };
 }

@@ -69,7 +69,7 @@ function drawRetention(random: SeededRandom): Partial<Retention> {
   return {
     ...random.pick([{}, {}, { count: 0 }, { count: 5 }]),
     callIntervalMs: random.pick([1000, 3000]),
-    segmentWasteLength: random.pick([10_000, 40_000]),
+    segmentWasteLength: random.pick([10_000, 40_000, 1_000_000, 1_000_000]),
   };
 }
 
@@ -88,6 +88,7 @@ export class TaskWorkload implements Workload {
   readonly launches: LaunchOracle;
   readonly agents: readonly AgentNode[];
   readonly shutdown: SimulatedShutdown;
+  readonly retention: Partial<Retention> | undefined;
   readonly stateListeners: TaskOracle['stateListeners'];
   private readonly loadCycle: LoadCycle;
   private readonly isDay: boolean;
@@ -162,6 +163,7 @@ export class TaskWorkload implements Workload {
     const hasCalls = profile.services === 'functions';
     const retention =
       this.isAlone || hasCalls ? drawRetention(world.random.fork('retention')) : undefined;
+    this.retention = retention;
     this.archivesAll = retention?.count === 0;
     const masters = numbers(profile.masters).map((number) =>
       makeMasterNode(world, number, logOracle, { ...pings, ...profile.masterTiming }, retention),

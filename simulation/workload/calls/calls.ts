@@ -26,8 +26,10 @@ import { order } from './workflow.ts';
 const SERVICE = 'functions';
 const DIRECTORY = '/project';
 const PROBE_MS = 500;
-/** The allowed waste of the log (../tasks.ts) is worth at most this many, and a call one more. */
-const SPARE_SEGMENTS_MAX = 12;
+/** A segment counts as more waste than this, and a call is allowed less than one segment. */
+const SEGMENT_LENGTH_MIN = 4000;
+/** The share of the requests without a key during which the leader crashes, in some seeds. */
+const CRASH_CHANCE = 0.15;
 const WAITED_MAX = 50;
 
 export class CallWorkload implements Workload {
@@ -69,7 +71,7 @@ export class CallWorkload implements Workload {
       makeClientNode(world, 'deployer', (ports) => new CommandClient(ports, queues)),
     ];
     this.hostWorkers();
-    this.recordDuplicates();
+    this.observeKeylessRequests();
     this.deploy();
     if (random.chance(0.6)) this.repeat(12_000, () => this.deploy());
     if (random.chance(0.3)) this.repeat(12_000, () => this.crashWorker());
@@ -86,7 +88,8 @@ export class CallWorkload implements Workload {
     this.probedAtMs = this.world.nowMs;
     const { log } = this.checker;
     const stored = [...log.calls.values()].filter(({ isRemoved }) => !isRemoved);
-    if (this.stage === 'shrinking' && log.segments.size <= SPARE_SEGMENTS_MAX + stored.length)
+    const spare = 2 + this.tasks.retention!.segmentWasteLength! / SEGMENT_LENGTH_MIN;
+    if (this.stage === 'shrinking' && log.segments.size <= spare + stored.length)
       this.stage = 'ending';
     for (const { id, node, input, endedMs } of stored) {
       if (endedMs !== undefined || node.chart.killRequested) continue;
@@ -165,10 +168,11 @@ export class CallWorkload implements Workload {
   }
 
   /** No master can tell a copy of a request without a key from an equal request. */
-  private recordDuplicates(): void {
+  private observeKeylessRequests(): void {
     const { server } = this.world;
     const { onDelivered } = server;
     const heard = new Set<string>();
+    const splitsCommits = this.world.tuning.masterLimits?.multiOperationsMax !== undefined;
     server.onDelivered = (to, message, queue) => {
       onDelivered?.(to, message, queue);
       if (message.subject !== `${CLUSTER}.task.submit` || queue !== undefined) return;
@@ -177,7 +181,17 @@ export class CallWorkload implements Workload {
       const { label } = input as CallInput;
       if (heard.has(`${to} ${label}`)) this.records.duplicated.add(label);
       heard.add(`${to} ${label}`);
+      if (splitsCommits && this.random.chance(CRASH_CHANCE)) this.crashDuringWrites(to);
     };
+  }
+
+  /** A random crash hardly ever falls between the multis of one request. */
+  private crashDuringWrites(name: string): void {
+    const master = this.tasks.nodes.find((node) => node.name === name);
+    if (this.stage !== 'issuing' || master === undefined || !isLeadingMaster(master)) return;
+    master.process.crashAfterCalls('process', this.random.integer(1, 4), () =>
+      this.world.scheduler.after(200_000, () => master.process.start()),
+    );
   }
 
   private deploy(): void {
