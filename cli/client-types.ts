@@ -1,8 +1,8 @@
 /** The interface that cli/client.ts implements, and its options. */
 
-import type { z } from 'zod';
 import type { Abortable } from '#actors/client/abort.ts';
-import type { TaskReplies, TaskRequestName, taskRequests } from '#protocol/tasks/task-api.ts';
+import type { CallName, CallReply, CallRequest } from '#protocol/nats/calls.ts';
+import type { TaskRequestName } from '#protocol/tasks/task-api.ts';
 import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
 import type { TaskEnd } from '#protocol/tasks/task-ends.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
@@ -10,6 +10,7 @@ import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
 import type { NatsLogin } from '#runtime/nats/login/address.ts';
 import type { SharingOptions } from '#runtime/nats/shared-connection.ts';
 import type { CallClient } from './calls/call-types.ts';
+import type { RunClient } from './workflows/run-types.ts';
 
 /** `nats`, `cluster`, `context` and `config` are the command line's options, with its defaults. */
 export interface ConnectOptions extends NatsLogin, SharingOptions, Abortable {
@@ -24,9 +25,11 @@ export interface ConnectOptions extends NatsLogin, SharingOptions, Abortable {
 
 /** A task's id, its number, or an object with its id, such as the result of `submit`. */
 export type TaskReference = string | number | { readonly taskId: string };
-/** The fields of `mz.task.<Name>`. */
-export type RequestOf<Name extends TaskRequestName> = z.input<(typeof taskRequests)[Name]>;
-export type ReplyOf<Name extends TaskRequestName> = TaskReplies[Name];
+/** A subject without the cluster's name, such as `cron.add`. For `task.explain`, `explain` is enough. */
+export type RequestName = CallName | TaskRequestName;
+type FullName<Name> = Name extends CallName ? Name : Extract<`task.${Name & string}`, CallName>;
+export type RequestOf<Name extends RequestName> = CallRequest<FullName<Name>>;
+export type ReplyOf<Name extends RequestName> = CallReply<FullName<Name>>;
 
 export interface SubmitOptions extends Abortable {
   /** Runs the task in this process's directory and environment, as `mesozoo submit` does. */
@@ -81,7 +84,7 @@ export interface OutputChunk {
  * effect. Such an error has the request's `idempotencyKey`. Closing the client aborts its calls. An
  * abort does not affect the task.
  */
-export interface Client extends CallClient {
+export interface Client extends CallClient, RunClient {
   /**
    * Resolves once the task is stored. However often the request is repeated, it makes one task. Its
    * `source` may be a local directory, which is uploaded first.
@@ -121,8 +124,11 @@ export interface Client extends CallClient {
   list(filter?: Omit<RequestOf<'list'>, 'fields'>, options?: Abortable): AsyncIterable<TaskView>;
   /** Also resolves if the task has ended. `wait` tells when its process has. */
   kill(task: TaskReference, options?: KillOptions): Promise<void>;
-  /** Sends `mz.task.<name>`. After a lost reply, only an `idempotent` request is repeated. */
-  request<Name extends TaskRequestName>(
+  /**
+   * Sends any request of docs/reference/subjects.md. After a lost reply it is repeated only if that is
+   * harmless, as for a read or a request with an idempotency key; `idempotent` overrides this.
+   */
+  request<Name extends RequestName>(
     name: Name,
     request: RequestOf<Name>,
     options?: { readonly idempotent?: boolean } & Abortable,

@@ -13,7 +13,7 @@ import {
 } from '#actors/client/abort.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { TaskRequestName } from '#protocol/tasks/task-api.ts';
+import type { CallName } from '#protocol/nats/calls.ts';
 import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
 import type { TaskEnd } from '#protocol/tasks/task-ends.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
@@ -34,6 +34,7 @@ import type {
   OutputChunk,
   OutputOptions,
   ReplyOf,
+  RequestName,
   RequestOf,
   SubmitOptions,
   TaskReference,
@@ -52,6 +53,7 @@ import {
 } from './tasks/options/submit-environment.ts';
 import { killUnlessEnded, SUBMIT, submitTask, waitForResults } from './tasks/requests.ts';
 import { watchTaskEvents } from './tasks/task-events.ts';
+import { createRunClient } from './workflows/run-client.ts';
 
 /** A loop that is this far behind stops the reading of a task's output. */
 const UNREAD_ITEMS_MAX = 8;
@@ -79,13 +81,28 @@ export {
   RetryAfterError,
 } from '#protocol/tasks/calls/function-definition.ts';
 export type { TaskState } from '#protocol/tasks/task-states.ts';
+export type { RunStatus, RunSummary, RunView } from '#protocol/workflows/run-views.ts';
 export { CallError } from './calls/call-error.ts';
 export type { Call, CallOptions, ResultOptions } from './calls/call-types.ts';
 export type * from './client-types.ts';
+export type {
+  RunFilter,
+  RunOptions,
+  SendOptions,
+  StartOptions,
+  WorkflowReference,
+} from './workflows/run-types.ts';
 export type { Abortable, SubmitInput, TaskEnd, TaskEvent, TaskSummary, TaskView };
 export { isFinal, MesozooError };
 
 const RETRY_SECONDS = 60;
+/** These reply only after the time that the request allows them. */
+const LONG_POLLS: ReadonlySet<CallName> = new Set([
+  'task.wait',
+  'task.exec',
+  'task.ends',
+  'workflow.send',
+]);
 
 /**
  * Rejects with UNAVAILABLE if no NATS server answers, AUTH_FAILED if it refuses the login, and
@@ -124,6 +141,12 @@ class TaskClient implements Client {
   );
   readonly call = this.functions.call;
   readonly result = this.functions.result;
+  private readonly runs = createRunClient(this.write.bind(this), this.read.bind(this));
+  readonly start = this.runs.start;
+  readonly send = this.runs.send;
+  readonly getRun = this.runs.getRun;
+  readonly listRuns = this.runs.listRuns;
+  readonly cancelRun = this.runs.cancelRun;
 
   constructor(connection: Connection, retrySeconds: number) {
     this.connection = connection;
@@ -241,18 +264,16 @@ class TaskClient implements Client {
     return this.write((connection) => killUnlessEnded(connection, toTaskId(task), options), signal);
   }
 
-  request<Name extends TaskRequestName>(
+  request<Name extends RequestName>(
     name: Name,
     request: RequestOf<Name>,
-    { idempotent = false, signal }: { readonly idempotent?: boolean } & Abortable = {},
+    { signal, ...options }: { readonly idempotent?: boolean } & Abortable = {},
   ) {
-    // These reply only after the time that the request allows them.
+    const fullName = (name.includes('.') ? name : `task.${name}`) as CallName;
     const { timeoutSeconds = 30 } = request as { timeoutSeconds?: number };
-    const deadlineMs = ['wait', 'exec', 'ends'].includes(name)
-      ? (timeoutSeconds + 5) * 1000
-      : undefined;
+    const deadlineMs = LONG_POLLS.has(fullName) ? (timeoutSeconds + 5) * 1000 : undefined;
     const send = ({ call }: Connection) =>
-      call<`task.${TaskRequestName}`>(`task.${name}`, request, { idempotent, deadlineMs });
+      call(fullName, request as never, { ...options, deadlineMs });
     return this.write(send, signal) as Promise<ReplyOf<Name>>;
   }
 

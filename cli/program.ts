@@ -19,6 +19,7 @@ const commandGroups: Readonly<Record<string, CommandTable>> = {
   'Run tasks:': {
     submit: async () => (await import('./commands/tasks/submit.ts')).addSubmit,
     cron: async () => (await import('./commands/tasks/cron.ts')).addCron,
+    workflow: async () => (await import('./commands/workflows/workflow.ts')).addWorkflow,
     slurm: async () => (await import('./commands/slurm.ts')).addSlurm,
     spark: async () => (await import('./commands/spark.ts')).addSpark,
   },

@@ -12,7 +12,8 @@ export const EACH_CHANGE = [
   ...['tests/credentials.', 'tests/fuzz/', 'tests/nats-users.', 'tests/python/no-cluster.'],
   // Scenarios on the shared clusters.
   ...['attach', 'exec', 'reruns', 'schedules'].map((name) => `tests/cluster/${name}.`),
-  ...['tests/client/functions.', 'tests/client/results.', 'tests/mesos/agent/real.'],
+  ...['functions', 'results', 'workflows'].map((name) => `tests/client/${name}.`),
+  'tests/mesos/agent/real.',
   // Scenarios that need other settings or more agents.
   ...['files', 'slurm/commands', 'task-outputs', 'whole-results'].map(
     (name) => `tests/cluster/${name}.`,

@@ -9,10 +9,10 @@ import {
   MesozooError,
 } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { toExactJson } from '#protocol/tasks/calls/exact-json.ts';
 import { parseTraceContext, type TraceContext } from '#protocol/tasks/trace-context.ts';
 import { createRunKey } from '../tasks/requests.ts';
 import type { Call, CallOptions, RequestScope } from './call-types.ts';
+import { encodeArgument } from './encode-argument.ts';
 
 /** More would only wait in the master, and time out there. */
 const REQUESTS_AT_ONCE = 16;
@@ -142,13 +142,7 @@ export class CallBatcher {
 
 /** Throws BAD_ARGUMENT or PAYLOAD_TOO_LARGE. */
 function encodeEntry(input: unknown, key: string | undefined): string {
-  let json: string | undefined;
-  try {
-    json = toExactJson(input, 'input', limits.callInputBytes);
-  } catch (cause) {
-    const code = cause instanceof RangeError ? 'PAYLOAD_TOO_LARGE' : 'BAD_ARGUMENT';
-    throw new MesozooError(code, (cause as Error).message, { cause });
-  }
+  const json = encodeArgument(input, 'input', limits.callInputBytes);
   const keyField = key === undefined ? '' : `"idempotencyKey":${JSON.stringify(key)}`;
   return json === undefined ? `{${keyField}}` : `{"input":${json}${keyField && `,${keyField}`}}`;
 }

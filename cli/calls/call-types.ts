@@ -74,4 +74,5 @@ export interface CallClient {
 /** Runs requests with the client's patience. They are aborted when the client is closed. */
 export type RequestScope = <Result>(
   run: (connection: Connection) => Promise<Result>,
+  signal?: AbortSignal,
 ) => Promise<Result>;

@@ -6,6 +6,7 @@ const { spawn } = require('node:child_process');
 const { once } = require('node:events');
 const { join } = require('node:path');
 const { createInterface } = require('node:readline');
+const { skipTime } = require('./skip-time.cjs');
 
 /** The settings of the user's real cluster, and of the test runner. */
 const NOT_INHERITED = /^(MESOZOO_.*|NODE_OPTIONS|NODE_V8_COVERAGE)$/;
@@ -61,4 +62,4 @@ function spawnOwner(options, env) {
   );
 }
 
-module.exports = { startCluster };
+module.exports = { skipTime, startCluster };

@@ -1,3 +1,5 @@
+import type { Client, RunView } from 'mesozoo/client';
+
 export interface TestClusterOptions {
   /** The numbers of processes. Each defaults to 1. */
   readonly coords?: number | undefined;
@@ -31,3 +33,20 @@ export interface TestCluster {
  * stops when this process ends, in whatever way. Rejects with the output of a start that fails.
  */
 export function startCluster(options?: TestClusterOptions): Promise<TestCluster>;
+
+export interface SkipOptions {
+  readonly seconds: number;
+  /** By default, no time passes while a step runs. Set it to false to test a step's timeout. */
+  readonly waitsForSteps?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Lets time pass for one run of a workflow, as `client.start` has returned it. Its timers fire in
+ * order, also those that they lead to. Resolves with the run when it waits, has stopped or has ended.
+ */
+export function skipTime(
+  client: Pick<Client, 'request'>,
+  run: { readonly taskId: string },
+  options: SkipOptions,
+): Promise<RunView>;

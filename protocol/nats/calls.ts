@@ -129,6 +129,7 @@ const repeatable: {
   'volume.grow': true,
   'volume.list': true,
   'volume.move': true,
+  'workflow.cancel': true,
   'workflow.describe': true,
   'workflow.get': true,
   'workflow.list': true,

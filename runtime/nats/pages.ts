@@ -8,12 +8,14 @@ const itemFields = {
   'cron.list': 'schedules',
   'role.list': 'roles',
   'role.shares': 'shares',
+  'task.functions': 'functions',
   'task.list': 'tasks',
   'task.stats': 'tasks',
   'task.usage': 'usage',
   'user.audit': 'entries',
   'user.list': 'users',
   'volume.list': 'volumes',
+  'workflow.list': 'runs',
   'znode.children': 'children',
 } as const;
 
@@ -27,12 +29,14 @@ const cursors: { [Name in ListName]: (last: Item<Name>) => Partial<CallRequest<N
   'cron.list': ({ id }) => ({ after: id }),
   'role.list': ({ role }) => ({ after: role }),
   'role.shares': ({ role, user }) => ({ after: { role, user } }),
+  'task.functions': ({ name, owner }) => ({ after: `${name}@${owner}` }),
   'task.list': ({ taskId }) => ({ after: taskId }),
   'task.stats': ({ attemptId }) => ({ after: attemptId }),
   'task.usage': ({ dayMs }) => ({ sinceMs: dayMs + DAY_MS }),
   'user.audit': ({ id }) => ({ before: id }),
   'user.list': ({ name }) => ({ after: name }),
   'volume.list': ({ id }) => ({ after: id }),
+  'workflow.list': ({ number }) => ({ before: number }),
   'znode.children': (name) => ({ after: name }),
 };
 

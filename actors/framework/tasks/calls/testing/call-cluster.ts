@@ -162,8 +162,8 @@ export class CallCluster extends SmallCluster {
   }
 
   /** The successor starts on the disk of the killed leader, and so has the archived calls. */
-  changeLeader(): void {
-    this.run(500);
+  changeLeader(afterMs = 500): void {
+    this.run(afterMs);
     this.leader.kill();
     this.expireSessions(this.leader);
     this.leader = this.master(`${this.leader.id}x`, this.options);

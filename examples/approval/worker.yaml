@@ -1,0 +1,3 @@
+name: orders
+source: .
+functions: [steps.ts, order.ts]
