@@ -50,6 +50,8 @@ export interface OutputOptions extends Abortable {
   readonly rank?: number | undefined;
 }
 
+export type DownloadOptions = Omit<OutputOptions, 'stream'>;
+
 export interface KillOptions extends Abortable {
   readonly graceSeconds?: number;
 }
@@ -118,9 +120,19 @@ export interface Client extends CallClient, RunClient {
    * no master answers. Fails with POSITION_EXPIRED or POSITION_INVALID instead of skipping an end.
    */
   events(options: EndsOptions): AsyncIterable<TaskEnd>;
+  /**
+   * Copies a file or directory of a task, as `mesozoo cp` does. `target` is its new local path.
+   * Resolves with the files that it has written.
+   */
+  download(
+    task: TaskReference,
+    path: string,
+    target: string,
+    options?: DownloadOptions,
+  ): Promise<{ readonly path: string; readonly bytes: number }[]>;
   /** Returns the position of the latest end. A new consumer stores it before it submits tasks. */
   position(options?: Abortable): Promise<string>;
-  /** Yields all matching tasks, including archived ones. */
+  /** Yields all matching tasks, including archived ones. The filter can have `idempotencyKey` and `labels`. */
   list(filter?: Omit<RequestOf<'list'>, 'fields'>, options?: Abortable): AsyncIterable<TaskView>;
   /** Also resolves if the task has ended. `wait` tells when its process has. */
   kill(task: TaskReference, options?: KillOptions): Promise<void>;

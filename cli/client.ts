@@ -13,12 +13,13 @@ import {
 } from '#actors/client/abort.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { CallName } from '#protocol/nats/calls.ts';
+import { type CallName, requireCallName } from '#protocol/nats/calls.ts';
 import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
 import type { TaskEnd } from '#protocol/tasks/task-ends.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { TaskEvent, TaskView } from '#protocol/tasks/task-views.ts';
+import { hasLabels } from '#protocol/tasks/text/task-label.ts';
 import { parseTraceContext } from '#protocol/tasks/trace-context.ts';
 import {
   type Connection,
@@ -29,6 +30,7 @@ import { createCallClient } from './calls/call-client.ts';
 import type {
   Client,
   ConnectOptions,
+  DownloadOptions,
   EndsOptions,
   KillOptions,
   OutputChunk,
@@ -52,6 +54,7 @@ import {
   type SubmitEnvironment,
 } from './tasks/options/submit-environment.ts';
 import { killUnlessEnded, SUBMIT, submitTask, waitForResults } from './tasks/requests.ts';
+import { openTaskDirectory } from './tasks/task-directory.ts';
 import { watchTaskEvents } from './tasks/task-events.ts';
 import { createRunClient } from './workflows/run-client.ts';
 
@@ -225,6 +228,20 @@ class TaskClient implements Client {
     }, outer);
   }
 
+  async download(
+    task: TaskReference,
+    path: string,
+    target: string,
+    { rank, signal }: DownloadOptions = {},
+  ) {
+    const { copyTo } = await import('./tasks/files/copy.ts');
+    return this.read(async (connection) => {
+      const { taskId } = await getTask(connection, task);
+      const requestFile = await openTaskDirectory(connection, taskId, rank);
+      return copyTo({ taskId, path, requestFile }, target, (text) => process.emitWarning(text));
+    }, signal);
+  }
+
   async position({ signal }: Abortable = {}) {
     const read = ({ call }: Connection) => call('task.ends', { after: 'now' });
     return (await this.read(read, signal)).position;
@@ -256,7 +273,8 @@ class TaskClient implements Client {
     for await (const { tasks } of listTaskPages({ call }, filter))
       for (const task of tasks) {
         signal?.throwIfAborted();
-        yield task;
+        // The last task of a page may be only its cursor.
+        if (hasLabels(task.request, filter.labels)) yield task;
       }
   }
 
@@ -264,12 +282,12 @@ class TaskClient implements Client {
     return this.write((connection) => killUnlessEnded(connection, toTaskId(task), options), signal);
   }
 
-  request<Name extends RequestName>(
+  async request<Name extends RequestName>(
     name: Name,
     request: RequestOf<Name>,
     { signal, ...options }: { readonly idempotent?: boolean } & Abortable = {},
   ) {
-    const fullName = (name.includes('.') ? name : `task.${name}`) as CallName;
+    const fullName = requireCallName(name.includes('.') ? name : `task.${name}`);
     const { timeoutSeconds = 30 } = request as { timeoutSeconds?: number };
     const deadlineMs = LONG_POLLS.has(fullName) ? (timeoutSeconds + 5) * 1000 : undefined;
     const send = ({ call }: Connection) =>

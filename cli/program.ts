@@ -18,6 +18,7 @@ export type CommandTable = Readonly<Record<string, () => Promise<AddCommand>>>;
 const commandGroups: Readonly<Record<string, CommandTable>> = {
   'Run tasks:': {
     submit: async () => (await import('./commands/tasks/submit.ts')).addSubmit,
+    call: async () => (await import('./commands/tasks/call.ts')).addCall,
     cron: async () => (await import('./commands/tasks/cron.ts')).addCron,
     workflow: async () => (await import('./commands/workflows/workflow.ts')).addWorkflow,
     slurm: async () => (await import('./commands/slurm.ts')).addSlurm,

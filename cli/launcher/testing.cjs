@@ -2,10 +2,11 @@
  * `mesozoo/testing`, for the user's own Node; testing.d.cts describes it. The cluster belongs to a
  * separate process (cli/test-cluster/main.ts), which cleans up when its stdin closes.
  */
-const { spawn } = require('node:child_process');
+const { execFile, spawn } = require('node:child_process');
 const { once } = require('node:events');
 const { join } = require('node:path');
 const { createInterface } = require('node:readline');
+const { promisify } = require('node:util');
 const { skipTime } = require('./skip-time.cjs');
 
 /** The settings of the user's real cluster, and of the test runner. */
@@ -45,11 +46,34 @@ async function startCluster({ signal, env, ...options } = {}) {
     // A test that does not stop its cluster must still be able to exit.
     for (const handle of handles) handle.unref();
   });
-  return { ...JSON.parse(line), stop };
+  const address = JSON.parse(line);
+  return { ...address, stop, deploy: (service) => deploy(address, service) };
+}
+
+/** The cluster shares this host's disk, so a worker needs no copy of the project and no install. */
+async function deploy(cluster, service) {
+  const place = service.source === undefined ? { cwd: process.cwd() } : {};
+  const defaults = {
+    name: 'worker',
+    ...place,
+    resources: { cpus: 0.1 },
+    update: { minReadySeconds: 0 },
+  };
+  const words = [join(__dirname, 'mesozoo.mjs'), 'service', 'apply', '-'];
+  const applying = promisify(execFile)(process.execPath, words, {
+    env: { ...listInheritedVariables(), ...cluster.env },
+  });
+  applying.child.stdin.end(JSON.stringify({ ...defaults, ...service }));
+  await applying;
+}
+
+function listInheritedVariables() {
+  return Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !NOT_INHERITED.test(name)),
+  );
 }
 
 function spawnOwner(options, env) {
-  const inherited = Object.entries(process.env).filter(([name]) => !NOT_INHERITED.test(name));
   const program = join(__dirname, 'run-test-cluster.cjs');
   return spawn(
     process.execPath,
@@ -57,7 +81,7 @@ function spawnOwner(options, env) {
     {
       // It must survive a signal to the test runner's process group.
       detached: true,
-      env: { ...Object.fromEntries(inherited), MESOZOO_CPU_PRIORITY: '0', ...env },
+      env: { ...listInheritedVariables(), MESOZOO_CPU_PRIORITY: '0', ...env },
     },
   );
 }

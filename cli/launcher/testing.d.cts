@@ -24,6 +24,14 @@ export interface TestCluster {
   readonly env: { readonly MESOZOO_NATS: string; readonly MESOZOO_CLUSTER: string };
   /** The servers' logs are in its subdirectory `logs`. */
   readonly dataDirectory: string;
+  /**
+   * Deploys a worker with these fields of a service file, by default in the current directory.
+   * Resolves when its functions can be called, and rejects with the reason if they cannot.
+   */
+  deploy(service: {
+    readonly functions: readonly string[];
+    readonly [field: string]: unknown;
+  }): Promise<void>;
   /** Kills the tasks, stops the servers and deletes the data. It may be called again. */
   stop(): Promise<void>;
 }

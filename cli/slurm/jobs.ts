@@ -17,6 +17,7 @@ import {
   listTasks,
   type TaskFilter,
 } from '../tasks/lookup.ts';
+import { withoutCalls } from '../tasks/without-calls.ts';
 import { failUsage, JobLookupError, requestTask, type SlurmContext } from './command.ts';
 import { JOB_FIELDS, Job, type JobTask, type JobWith, toJobState } from './job.ts';
 
@@ -157,7 +158,7 @@ export function findProjectedJobs(
   return collectJobs(call, query, async (filter) => {
     const all = [...JOB_FIELDS, ...fields];
     const tasks: JobTask[] = [];
-    for await (const page of listProjectedPages(await call.connect(), filter, all))
+    for await (const page of listProjectedPages(withoutCalls(await call.connect()), filter, all))
       tasks.push(...page.tasks);
     return tasks.sort((a, b) => a.number - b.number);
   });
@@ -171,7 +172,7 @@ export async function* findJobBatches(
 ): AsyncGenerator<Job[]> {
   if (query.ids !== undefined) return yield await findJobs(call, query);
   const filter = { ...toTaskFilter(query), ...hints };
-  for await (const { tasks } of listTaskBatches(await call.connect(), filter))
+  for await (const { tasks } of listTaskBatches(withoutCalls(await call.connect()), filter))
     yield await collectJobs(call, query, async () => tasks);
 }
 
@@ -301,7 +302,7 @@ function isLikeArray(element: TaskView, array: TaskView): boolean {
 }
 
 async function listSorted(call: SlurmContext, filter: TaskFilter): Promise<TaskView[]> {
-  const tasks = await listTasks(await call.connect(), filter);
+  const tasks = await listTasks(withoutCalls(await call.connect()), filter);
   return tasks.sort((a, b) => a.number - b.number);
 }
 

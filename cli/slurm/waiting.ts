@@ -1,7 +1,9 @@
 /** Finds out why pending jobs wait. */
+
 import type { WaitView } from '#protocol/tasks/task-views.ts';
 import { listProjectedPages } from '../tasks/lookup.ts';
 import { EXPLAINED_MAX } from '../tasks/wait-reasons.ts';
+import { withoutCalls } from '../tasks/without-calls.ts';
 import { requestTask, type SlurmContext } from './command.ts';
 import type { JobTask, JobWith } from './job.ts';
 import { LIVE } from './jobs.ts';
@@ -32,7 +34,10 @@ async function readWaits(
   if (tasks.length === 0) return new Map();
   const filter = { ...LIVE, numbers: tasks.map(({ number }) => number) };
   const listed = new Map<string, WaitView | undefined>();
-  for await (const page of listProjectedPages(await call.connect(), filter, ['taskId', 'wait']))
+  for await (const page of listProjectedPages(withoutCalls(await call.connect()), filter, [
+    'taskId',
+    'wait',
+  ]))
     for (const { taskId, wait } of page.tasks) listed.set(taskId, wait);
   // The list has no elements of arrays, and no `wait` for a task without a login.
   const explain = async ({ taskId }: JobTask): Promise<WaitView> => {

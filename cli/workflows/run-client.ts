@@ -39,8 +39,10 @@ export function createRunClient(write: RequestScope, read: RequestScope): RunCli
       const request = { ...settings, ...run, event: copy(event, 'event', limits.runEventBytes) };
       return (await write((connection) => sendEvent(connection, request), signal)).isTaken;
     },
-    getRun: (workflow: WorkflowReference, id: string, { signal, owner }: RunOptions = {}) =>
-      read(({ call }) => call('workflow.get', { workflow: toName(workflow), id, owner }), signal),
+    getRun(workflow: WorkflowReference, id: string, { signal, owner }: RunOptions = {}) {
+      const request = { workflow: toName(workflow), id, owner };
+      return read(({ call }) => call('workflow.get', request), signal) as Promise<never>;
+    },
     listRuns(workflow, filter, { signal } = {}) {
       const call: Connection['call'] = (name, request) =>
         read((connection) => connection.call(name, request), signal);

@@ -2,7 +2,10 @@
  * The requests that a client sends without a session: their types, and which may be repeated. This
  * file loads no schemas, because every command imports it.
  */
+
 import type { z } from 'zod';
+import { MesozooError } from '../core/errors.ts';
+import { didYouMean } from '../core/suggest.ts';
 import type { FileReplies, fileRequest } from '../tasks/spec/task-files.ts';
 import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '../znodes/znode-api.ts';
 import type { EndpointName, MasterReply, masterEndpoints } from './endpoints.ts';
@@ -41,10 +44,11 @@ type FieldOf<Request> = Request extends unknown ? keyof Request : never;
 const hasKey = ({ idempotencyKey }: { readonly idempotencyKey?: string }) =>
   idempotencyKey !== undefined;
 
-/** A removal is not listed, because its repetition would fail, or remove a successor. */
-const repeatable: {
-  readonly [Name in CallName]?: true | ((request: CallRequest<Name>) => boolean);
-} = {
+type Rule<Name extends CallName> = boolean | ((request: CallRequest<Name>) => boolean);
+type PublicName = Exclude<keyof MasterCalls | keyof CoordCalls, `agent.${string}`>;
+
+/** A removal is not repeatable, because its repetition would fail, or remove a successor. */
+const repeatable: { readonly [Name in CallName]?: Rule<Name> } & Record<PublicName, unknown> = {
   'alert.get': true,
   'alert.mute': true,
   'alert.set': true,
@@ -141,6 +145,36 @@ const repeatable: {
   'znode.get.bulk': true,
   'znode.sync': true,
 
+  'alert.test': false,
+  'config.remove': false,
+  'cron.remove': false,
+  'cron.run': false,
+  'framework.call': false,
+  'host.invite': false,
+  'role.apply': false,
+  'role.remove': false,
+  'secret.remove': false,
+  'service.fillVolume': false,
+  'service.remove': false,
+  'service.run': false,
+  'task.inputs': false,
+  'task.requeue': false,
+  'task.signal': false,
+  'user.add': false,
+  'user.remove': false,
+  'user.revoke': false,
+  'volume.accept': false,
+  'volume.remove': false,
+  'workflow.advance': false,
+  'workflow.retry': false,
+  'znode.acl.set': false,
+  'znode.create': false,
+  'znode.delete': false,
+  'znode.multi': false,
+  'znode.reconfig': false,
+  'znode.sessions': false,
+  'znode.set': false,
+
   'config.rollback': hasKey,
   'config.set': hasKey,
   'secret.set': hasKey,
@@ -157,6 +191,13 @@ const repeatable: {
 
 /** Whether a request may be sent again after an attempt with an unknown outcome. */
 export function mayRepeat<Name extends CallName>(name: Name, request: CallRequest<Name>): boolean {
-  const rule: true | ((request: CallRequest<Name>) => boolean) | undefined = repeatable[name];
-  return rule === true || rule?.(request) === true;
+  const rule: Rule<Name> | undefined = repeatable[name];
+  return typeof rule === 'function' ? rule(request) : rule === true;
+}
+
+/** For a name that no type checker has seen. Throws BAD_ARGUMENT. */
+export function requireCallName(name: string): CallName {
+  if (Object.hasOwn(repeatable, name) || name.startsWith('task.at.files-')) return name as CallName;
+  const suggestion = didYouMean(name.replace(/^mz\./, ''), Object.keys(repeatable));
+  throw new MesozooError('BAD_ARGUMENT', `There is no request "${name}".${suggestion}`);
 }

@@ -105,7 +105,10 @@ const constraintList = z
 export const constraints = z.preprocess(expandRules, constraintList).prefault([]);
 
 /** Replaces each rule, such as `rack=r1`, by its constraints. */
-function expandRules(all: z.input<typeof constraintList>, context: z.RefinementCtx): unknown {
+function expandRules(
+  all: (z.input<typeof constraint> | string)[],
+  context: z.RefinementCtx,
+): unknown {
   if (!Array.isArray(all)) return all;
   return all.flatMap((one: unknown, at) => {
     if (typeof one !== 'string') return [one];

@@ -206,6 +206,12 @@ export const taskFilter = {
 
 export const listRequest = z.strictObject({
   ...taskFilter,
+  idempotencyKey: submitRequest.shape.idempotencyKey.describe(
+    'Only the task that `owner`, or else the caller, has last submitted with this key',
+  ),
+  labels: submitRequest.shape.labels.describe(
+    'Only tasks with all these labels, except as the last task of a page that has `more`. It reads every task that the other fields select',
+  ),
   owners: z
     .array(z.string())
     .max(limits.listPage)

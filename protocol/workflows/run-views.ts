@@ -57,8 +57,8 @@ export interface RunView extends RunSummary {
   readonly input?: unknown;
   readonly context?: unknown;
   readonly output?: unknown;
-  /** Why it is stopped. */
-  readonly error?: CallError | undefined;
+  /** Why it is stopped. A reply with a field `error` would be a refusal. */
+  readonly failure?: CallError | undefined;
   readonly steps: readonly (StepView & {
     readonly state?: TaskState | undefined;
     /** Its state was left, so it is being killed. */

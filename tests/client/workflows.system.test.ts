@@ -99,7 +99,7 @@ test('a waiting run outlasts a failover, and a deployment that renames its state
   edit('order.ts', (text) => text.replaceAll('awaiting', 'pending'));
   expect(await apply()).toMatchObject({
     exitCode: 1,
-    output: expect.stringMatching(/1 run .*awaiting/),
+    output: expect.stringContaining('wait in "awaiting" (1 run)'),
   });
   edit('order.ts', (text) =>
     text.replace('(machine)', "(machine, {migrate: {awaiting: 'pending'}})"),
@@ -121,4 +121,42 @@ test('a failure without a handler stops the run, until it is repaired and retrie
   expect(await apply()).toMatchObject({ exitCode: 0 });
   expect((await workflow('retry', 'order', '--all')).output).toBe('retried 1 run\n');
   expect(await skipTime(client, run, { seconds: 0 })).toMatchObject({ states: ['awaiting'] });
+});
+
+test('the command line calls a function, and finds and explains the call', async () => {
+  const input = '{"item":"pen","amount":1001}';
+  expect(await runCommand('call', 'charge', input, '--key', 'pen')).toMatchObject({
+    exitCode: 1,
+    output: expect.stringMatching(/the card was declined\n +at .*steps\.ts/),
+  });
+  const [{ number }] = JSON.parse((await runCommand('ps', '--key', 'pen', '--json')).output);
+  expect((await runCommand('explain', `${number}`)).output).toContain(`Input: ${input}`);
+  expect(await runCommand('cron', 'add', '@yearly', '--call', 'release', '"r-0"')).toMatchObject({
+    exitCode: 0,
+  });
+  expect((await runCommand('cron', 'run', '--wait', 'release')).output).toBe('releasing r-0\n');
+  const job = join(directory.path, 'job.yaml');
+  writeFileSync(
+    job,
+    'tasks: [{name: a, command: "true"}, {name: b, function: release, input: r-1, dependsOn: [a]}]',
+  );
+  expect(await runCommand('submit', '-f', job)).toMatchObject({ exitCode: 0 });
+  expect((await runCommand('logs', 'b')).output).toBe('releasing r-1\n');
+});
+
+test('the client downloads files, and refuses an unknown request at once', async () => {
+  const task = await client.submit({
+    name: 'writer',
+    command: 'mkdir out; echo hi > out/a',
+    constraints: ['host!=far'],
+  });
+  await client.wait(task);
+  const target = join(directory.path, 'copy');
+  expect(await client.download(task, 'out', target)).toEqual([
+    { path: join(target, 'a'), bytes: 3 },
+  ]);
+  await expect(client.request('explian' as never, {} as never)).rejects.toMatchObject({
+    code: 'BAD_ARGUMENT',
+    message: expect.stringContaining('task.explain'),
+  });
 });

@@ -8,7 +8,8 @@ import { openShell } from '../operations/shell.ts';
 import { StandInNvidiaSmi } from '../support/nvidia/nvidia-smi.ts';
 
 /** These only read, and a script reaches them sooner than a person does. */
-const POLLED_COMMAND = /^(squeue|sacct|cat|mesozoo (ps|explain)|for port|zkCli.* get) /;
+const POLLED_COMMAND =
+  /^(squeue|sacct|cat|mesozoo (ps|explain|workflow (ls|show))|for port|zkCli.* get) /;
 /** Debian's script is in a package that starts a server. */
 const ZK_CLI = `#!/bin/sh
 exec java -cp /usr/share/java/zookeeper.jar org.apache.zookeeper.ZooKeeperMain "$@"`;
@@ -46,6 +47,13 @@ describe('the tutorial runs as written', { timeout: 300_000 }, () => {
     const shell = await openShell();
     Object.assign(shell.env, { NATS_URL: host, NATS_USER: 'jobs', NATS_PASSWORD: 'secret' });
     await followTutorial(shell, readTutorial('nats.md'));
+  });
+
+  test('for a function and a workflow', async () => {
+    const shell = await openShell();
+    const text = readTutorial('workflow.md');
+    await shell.run(/^mkdir app.*^EOF$/ms.exec(text)![0]);
+    await followTutorial(shell, text);
   });
 
   test('for GPUs, on a host that has two', async () => {

@@ -21,6 +21,7 @@ import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { keepControls } from '../../format/sanitize.ts';
 import { formatNumber, formatTable } from '../../format/table.ts';
 import { findLiveTask, listTasks } from '../../tasks/lookup.ts';
+import { withoutCalls } from '../../tasks/without-calls.ts';
 
 const WATCH_MS = 2000;
 const CLEAR_SCREEN = keepControls('\u001b[H\u001b[J');
@@ -98,7 +99,7 @@ async function readTaskNumbers(connection: Connection): Promise<Map<string, numb
   const states = taskStates.filter(
     (state) => !isFinal(state) && state !== 'TASK_QUEUED' && state !== 'TASK_BLOCKED',
   );
-  const tasks = await listTasks(connection, { states });
+  const tasks = await listTasks(withoutCalls(connection), { states });
   return new Map(tasks.map(({ taskId, number }) => [taskId, number]));
 }
 

@@ -2,6 +2,7 @@
 
 import { parse } from 'node:path';
 import { type Command, Option } from 'commander';
+import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ScheduleInput, ScheduleView } from '#protocol/tasks/cron-api.ts';
 import type { TaskView } from '#protocol/tasks/task-views.ts';
@@ -11,6 +12,7 @@ import { readAllPages } from '#runtime/nats/pages.ts';
 import { abbreviateTaskIds } from '../../core/abbreviate.ts';
 import type { Context } from '../../core/context.ts';
 import { exitCodes, signalToExitCode } from '../../core/exit-codes.ts';
+import { readJsonArgument } from '../../core/json-argument.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
@@ -34,6 +36,7 @@ import { rejectTaskOptions } from './submit-job.ts';
 
 interface AddOptions extends SubmitOptions, Pick<ScheduleInput, 'missed' | 'overlap' | 'replace'> {
   readonly tz?: string;
+  readonly call?: string;
 }
 
 /** Options of `submit` that apply only to a single run, and so not to a schedule. */
@@ -130,6 +133,10 @@ function addAdd(cron: Command, deps: CommandDeps): void {
       '--overlap',
       'start a run even if the previous one is still running, instead of skipping it',
     )
+    .option(
+      '--call <function>',
+      'call this function instead of a command; the argument is its input',
+    )
     .option('--replace', 'overwrite an existing schedule of this name')
     .passThroughOptions()
     .addHelpText(
@@ -141,6 +148,7 @@ A command's tasks have the schedule's name, so mesozoo logs NAME prints the outp
 Examples:
   mesozoo cron add '30 2 * * mon-fri' --name backup --timeout 2h -- ./backup.sh
   mesozoo cron add @daily --tz UTC --missed skip -- sh report.sh
+  mesozoo cron add @hourly --call cleanup '{"days": 7}'
   mesozoo cron add @daily --name pipeline -f job.json`,
     );
   // Copying the options from `submit` would lose what they do through their command, as `-e` does.
@@ -156,8 +164,8 @@ Examples:
     if (unknown[0] === '--help' || unknown[0] === '-h') command.help();
     if (unknown.length > 0) command.error(`error: unknown option '${unknown[0]}'`);
     const options = command.opts<AddOptions>();
-    const { file, image } = options;
-    if ((words.length === 0 && (file ?? image) === undefined) || !/^@|\s/.test(schedule))
+    const { file, image, call } = options;
+    if ((words.length === 0 && (file ?? image ?? call) === undefined) || !/^@|\s/.test(schedule))
       command.error(
         "error: specify a quoted schedule and a command, for example: mesozoo cron add '30 2 * * *' -- ./backup.sh",
       );
@@ -165,6 +173,10 @@ Examples:
       if (words.length > 0) command.error('error: specify a command or --file, not both');
       rejectTaskOptions(command, SCHEDULE_OPTIONS);
     }
+    if (call !== undefined && (words.length > 1 || file !== undefined))
+      command.error(
+        'error: --call takes no command or file, and at most one input, as in: \'{"id": 7}\'',
+      );
     const { tz: timeZone = getLocalTimeZone(), missed, overlap, replace } = options;
     await runWithCluster(deps, command, async (context) => {
       const account = await fetchOwnerAccount(context.connection, context.env);
@@ -193,6 +205,14 @@ async function buildScheduledTask(
   options: AddOptions,
   submitEnvironment: SubmitEnvironment,
 ): Promise<Pick<ScheduleInput, 'task'>> {
+  if (options.call !== undefined) {
+    // The master refuses what only a command can have.
+    const request = await buildRequest(context.connection, [], options);
+    const input =
+      words[0] === undefined ? undefined : await readJsonArgument(context, words[0], 'input');
+    const name = options.name ?? parseQualifiedName(options.call).name;
+    return { task: { ...request, name, function: options.call, input } };
+  }
   const local = submitEnvironment.apply(await buildRequest(context.connection, words, options));
   return { task: (await sendSources(context, [local])).requests[0]! };
 }
@@ -344,5 +364,6 @@ function formatCommand({ task, job, redacted, owner }: ScheduleView): string {
   // The master omits the command and the directory of another user's schedule.
   if (redacted) return `(${owner}'s)`;
   if (job !== undefined) return `job: ${job.map((one) => one.task.name).join(', ')}`;
+  if (task.function !== undefined) return `call ${task.function}`;
   return task.command ?? task.argv?.join(' ') ?? task.image!;
 }

@@ -14,6 +14,7 @@ import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatTable } from '../../format/table.ts';
 import { wrapWords } from '../../format/text-width.ts';
+import { formatCallOutcome } from '../../tasks/call-outcome.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { formatUsage, getUsage } from '../../tasks/usage.ts';
 import { formatLastErrors, readLastErrors } from './last-errors.ts';
@@ -43,6 +44,9 @@ export function addExplain(program: Command, deps: CommandDeps): void {
         ),
         requests: task.request.resources,
         used: getUsage(task, nowMs),
+        progress: task.attempt?.progress,
+        result: task.attempt?.result,
+        error: task.attempt?.error,
         stderr: await readLastErrors(connection, task),
       });
     else {
@@ -53,7 +57,7 @@ export function addExplain(program: Command, deps: CommandDeps): void {
           context.coloured,
         ) +
           (await formatNotification(connection, task)) +
-          formatUsage(task, nowMs),
+          (task.request.function ? formatCallOutcome(task) : formatUsage(task, nowMs)),
       );
       // This comes last, because it waits for an agent, which may be the cause of the failure.
       const errors = await readLastErrors(connection, task);

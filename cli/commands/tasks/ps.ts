@@ -7,14 +7,15 @@ import { formatDuration, formatMebibytes } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { formatHealth } from '#protocol/tasks/check-results.ts';
 import { holdCauseTexts } from '#protocol/tasks/hold-causes.ts';
+import type { TaskKind } from '#protocol/tasks/task-search.ts';
 import { isFinal, type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
 import type { TaskField, TaskView, TaskWith, Used } from '#protocol/tasks/task-views.ts';
 import { formatExpectedStart } from '#protocol/tasks/text/format-explanation.ts';
 import { formatFailure } from '#protocol/tasks/text/format-result.ts';
-import { formatTaskName, formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
+import { formatTaskName, formatTaskNumber, hasLabels } from '#protocol/tasks/text/task-label.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { findAgent, listAgents, matchAgents } from '../../core/agent-lookup.ts';
-import { collectStates, parseCount } from '../../core/arguments.ts';
+import { collectStates, parseCount, requireValue } from '../../core/arguments.ts';
 import { type Context, replaceBytes, waitForFlush } from '../../core/context.ts';
 import { exitCodes } from '../../core/exit-codes.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
@@ -39,6 +40,10 @@ interface PsOptions {
   readonly all?: boolean;
   readonly state?: readonly TaskState[];
   readonly name?: string;
+  readonly function?: string;
+  readonly kind?: TaskKind;
+  readonly key?: string;
+  readonly label?: Record<string, string>;
   readonly queue?: string;
   readonly agent?: string;
   readonly user?: string;
@@ -101,6 +106,12 @@ export function addPs(program: Command, deps: CommandDeps): void {
       collectStates,
     )
     .option('--name <task-name>', 'only tasks with this name')
+    .option('--function <function>', 'only calls of this function')
+    .addOption(
+      new Option('--kind <kind>', 'only commands, or only calls').choices(['command', 'call']),
+    )
+    .option('--key <key>', 'only the task with this idempotency key, even if ended')
+    .option('--label <NAME=VALUE>', 'only tasks with this label (repeatable)', collectLabels)
     .option('--queue <queue>', 'only tasks in this queue')
     .option('--agent <agent>', 'only tasks whose last attempt is on this agent')
     .option('--user <owner>', 'only tasks of this user')
@@ -136,6 +147,11 @@ Examples:
     await printTasks(context, words, options);
     return exitCodes.ok;
   });
+}
+
+function collectLabels(text: string, before: Record<string, string> = {}): Record<string, string> {
+  const [, name, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
+  return { ...before, [requireValue(name, 'Expected NAME=VALUE.')]: value! };
 }
 
 async function printTasks(
@@ -190,14 +206,22 @@ async function* findTasks(
   context: Context,
   words: readonly string[],
   options: PsOptions,
-  fields?: readonly TaskField[],
+  shown?: readonly TaskField[],
 ): AsyncGenerator<TaskPage<TaskView>> {
+  const fields = shown && options.label ? [...shown, 'request.labels' as const] : shown;
+  // The last task of a page may be only its cursor.
+  const select = (tasks: TaskView[]) =>
+    options.label ? tasks.filter(({ request }) => hasLabels(request ?? {}, options.label)) : tasks;
   const { connection } = context;
   const { all, state, name, queue, agent, user, since, last, array } = options;
-  const onlyActive = words.length === 0 && (all ?? since ?? last) === undefined;
+  const onlyActive = words.length === 0 && (all ?? since ?? last ?? options.key) === undefined;
   const filter = {
     states: state ?? taskStates.filter((one) => !(onlyActive && isFinal(one))),
     ...(name !== undefined && { name }),
+    ...(options.function !== undefined && { function: options.function }),
+    ...(options.kind !== undefined && { kind: options.kind }),
+    ...(options.key !== undefined && { idempotencyKey: options.key }),
+    ...(options.label !== undefined && { labels: options.label }),
     ...(queue !== undefined && { queue }),
     ...(agent !== undefined && { agentId: await resolveAgentId(connection, agent) }),
     ...(user !== undefined && { owner: user }),
@@ -220,7 +244,7 @@ async function* findTasks(
     const request = { ...filter, name: named[0] ?? name, fields: fields && [...fields] };
     for await (const batch of listTaskBatches(connection, request)) {
       warn(batch);
-      yield { ...batch, tasks: batch.tasks.sort(compareAges) };
+      yield { ...batch, tasks: select(batch.tasks).sort(compareAges) };
       await waitForFlush(context.stdout);
     }
     return;
@@ -235,9 +259,10 @@ async function* findTasks(
       ...more,
       ...(last && { order: 'newest', limit: Math.min(last, limits.listPage) }),
     })) {
-      found.push(...(page.tasks as TaskView[]));
+      const tasks = select(page.tasks as TaskView[]);
+      found.push(...tasks);
       warn(page);
-      count += page.tasks.length;
+      count += tasks.length;
       if (last !== undefined && count >= last) return;
     }
   };
@@ -333,10 +358,21 @@ function formatWallTime(task: Row, nowMs: number): string | undefined {
 }
 
 function formatEmptyResult(words: readonly string[], options: PsOptions): string {
-  const { state, name, queue, agent, user, since, last } = options;
-  const filtered = [words[0], state, name, queue, agent, user, since, last].some(
-    (each) => each !== undefined,
-  );
+  const { state, name, queue, agent, user, since, last, kind, key, label } = options;
+  const filtered = [
+    words[0],
+    state,
+    name,
+    queue,
+    agent,
+    user,
+    since,
+    last,
+    kind,
+    key,
+    label,
+    options.function,
+  ].some((each) => each !== undefined);
   if (options.all === true || filtered) return 'No tasks match.';
   return 'No tasks are waiting or running. To include ended tasks, run: mesozoo ps --all';
 }

@@ -81,6 +81,7 @@ export interface SubmitOptions
   readonly tasksPerNode?: number;
   readonly env?: Record<string, string>;
   readonly singleton?: boolean;
+  readonly throttle?: SubmitInput['throttle'];
   readonly queue?: string;
   readonly priority?: number;
   readonly user?: string;
@@ -285,6 +286,7 @@ export async function buildRequest(
     ...optional('unreachableSeconds', options.unreachableSeconds),
     ...optional('revocable', options.revocable),
     ...optional('singleton', options.singleton),
+    ...optional('throttle', options.throttle),
     ...optional('queue', options.queue),
     ...optional(
       'constraints',

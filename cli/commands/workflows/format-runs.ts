@@ -1,6 +1,6 @@
 /** The text of `mesozoo workflow`. */
 
-import { formatDuration, pluralize, shorten } from '#protocol/core/format.ts';
+import { formatDuration, pluralize } from '#protocol/core/format.ts';
 import type {
   RunSummary,
   RunView,
@@ -11,9 +11,7 @@ import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatPairs, formatTable } from '../../format/table.ts';
 import { formatLocalTime } from '../../format/times.ts';
-
-/** `--json` has the whole value. */
-const VALUE_CHARACTERS_MAX = 2000;
+import { formatValue } from '../../tasks/call-outcome.ts';
 
 export function formatWorkflows(workflows: readonly Omit<WorkflowView, 'definition'>[]): string {
   return formatTable(
@@ -59,7 +57,7 @@ export function formatRunLine(run: RunSummary): string {
 }
 
 export function formatRun(run: RunView): string {
-  const { error, steps, timers, pending, transitions, transitionsDropped, nowMs } = run;
+  const { failure: error, steps, timers, pending, transitions, transitionsDropped, nowMs } = run;
   const rows: (readonly [string, string | undefined])[] = [
     ['workflow', run.workflow],
     ['id', run.id],
@@ -105,8 +103,4 @@ function formatTransitions(transitions: readonly TransitionView[]): string {
 
 function formatStates({ states }: { readonly states: readonly string[] }): string | undefined {
   return sanitize(states.join(', ')) || undefined;
-}
-
-function formatValue(value: unknown): string | undefined {
-  return value === undefined ? undefined : shorten(JSON.stringify(value), VALUE_CHARACTERS_MAX);
 }

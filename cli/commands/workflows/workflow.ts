@@ -127,7 +127,7 @@ async function startRun(
     if (context.json) context.printJson(run);
     else if (run.output !== undefined) context.printJson(run.output);
     if (run.status === 'done') return exitCodes.ok;
-    const cause = run.error ? `: ${run.error.name}: ${run.error.message}` : '';
+    const cause = run.failure ? `: ${run.failure.name}: ${run.failure.message}` : '';
     context.report(`mesozoo: ${formatRunLine(run)}${cause}`);
     return exitCodes.failed;
   }

@@ -1,5 +1,6 @@
 /** Turns the `schedules` of an application's file into those of `service.applyAll`. */
 
+import { isMap } from '#protocol/core/checks.ts';
 import { getField, getTextKind, listStrings } from '#protocol/services/interpolation/fields.ts';
 import { listPlaceholders, parseText } from '#protocol/services/interpolation/syntax.ts';
 import {
@@ -20,6 +21,8 @@ export interface ScheduleReaderOptions {
   readonly application: string | undefined;
   /** The keys of the file's `services`. */
   readonly services: readonly string[];
+  /** The key of the only service with `functions`, which is the default of a schedule that calls one. */
+  readonly onlyWorker: string | undefined;
   /** The paths are relative to `schedules`. */
   createError(issues: readonly FieldIssue[]): Error;
 }
@@ -27,12 +30,13 @@ export interface ScheduleReaderOptions {
 /** Returns the schedules by their full names. Throws the result of `createError`. */
 export function readSchedules(
   written: Readonly<Record<string, unknown>>,
-  { variables, application, services, createError }: ScheduleReaderOptions,
+  { variables, application, services, onlyWorker, createError }: ScheduleReaderOptions,
 ): ServiceSchedulesInput {
   const entries = Object.entries(written).map(([key, fields]) => {
     const filled = variables ? fillFields(fields, variables, serviceSchedule) : fields;
     const issues = variables ? [...variables.issues, ...unescapeCommand(filled)] : [];
-    if (issues.length === 0) return [key, filled];
+    const isCall = isMap(filled) && 'function' in filled;
+    if (issues.length === 0) return [key, isCall ? { service: onlyWorker, ...filled } : filled];
     throw createError(issues.map(({ path, message }) => ({ path: [key, ...path], message })));
   });
   const { data, error } = parseWithUnits(Object.fromEntries(entries), serviceSchedules);

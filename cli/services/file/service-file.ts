@@ -159,6 +159,7 @@ export class ServiceFile {
         variables: this.isTranslation ? undefined : variables,
         application: this.application,
         services: Object.keys(this.document.services!),
+        onlyWorker: findOnlyWorker(this.document.services!),
         createError: (issues) =>
           this.createError(issues.map((one) => ({ ...one, path: ['schedules', ...one.path] }))),
       });
@@ -291,4 +292,9 @@ function explainHeaderIssue(issue: z.core.$ZodIssue): FieldIssue[] {
   const message =
     'unknown field: beside services, a file has only name, source, install, volumes, networks, schedules, variables and x-… keys';
   return issue.keys.map((key) => ({ path: [key], message }));
+}
+
+function findOnlyWorker(services: object): string | undefined {
+  const workers = Object.entries(services).filter(([, fields]) => fields?.functions !== undefined);
+  return workers.length === 1 ? workers[0]![0] : undefined;
 }

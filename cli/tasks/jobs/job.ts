@@ -111,7 +111,9 @@ function readTask(
   if (raw.files !== undefined) request.files = readFiles(raw.files, label, directory);
   const own = taskSourceFields.safeParse(raw);
   if (!own.success) throw badArgument(`${label}: ${formatIssues(own.error)}`);
-  const sourceFields = chooseSourceFields(own.data, shared, (path) => resolve(directory, path));
+  // A call runs in the source of its worker.
+  const inherited = raw.function === undefined ? shared : {};
+  const sourceFields = chooseSourceFields(own.data, inherited, (path) => resolve(directory, path));
   Object.assign(request, withPlaceholderId(sourceFields));
   const parsed = parseWithUnits(request, submitRequest);
   if (!parsed.success) throw badArgument(`${label}: ${formatIssues(parsed.error, submitRequest)}`);

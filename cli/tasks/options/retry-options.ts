@@ -9,12 +9,14 @@ export interface RetryOptions {
   readonly retryDelay?: number;
   readonly retryBackoff?: number;
   readonly retryMaxDelay?: number;
+  readonly retryJitter?: number;
   readonly retryExcept?: number[];
 }
 
-export function addRetryOptions(command: Command): Command {
-  return command
-    .option('--retry <attempts>', 'maximum number of attempts (default: 1)', parseInteger)
+export function addRetryOptions(command: Command, kind: 'command' | 'call' = 'command'): Command {
+  const byDefault = kind === 'command' ? ' (default: 1)' : '';
+  command
+    .option('--retry <attempts>', `maximum number of attempts${byDefault}`, parseInteger)
     .option(
       '--retry-delay <time>',
       'delay before the second attempt (default: 1s)',
@@ -27,22 +29,36 @@ export function addRetryOptions(command: Command): Command {
     )
     .option('--retry-max-delay <time>', 'longest delay (default: 24h)', parseSecondsOption)
     .option(
-      '--retry-except <codes>',
-      'exit codes that are not retried (comma-separated)',
-      (text: string, before: readonly number[] = []) => [
-        ...before,
-        ...text.split(',').map(parseCount),
-      ],
+      '--retry-jitter <share>',
+      'shorten each delay at random by up to this share, from 0 to 1',
+      parseNumber,
     );
+  if (kind === 'call') return command;
+  return command.option(
+    '--retry-except <codes>',
+    'exit codes that are not retried (comma-separated)',
+    (text: string, before: readonly number[] = []) => [
+      ...before,
+      ...text.split(',').map(parseCount),
+    ],
+  );
 }
 
 /** Throws BAD_ARGUMENT if the options would have no effect. */
 export function buildRetry(options: RetryOptions): SubmitInput['retry'] {
-  const { retry: attempts, retryDelay, retryBackoff, retryMaxDelay, retryExcept } = options;
+  const {
+    retry: attempts,
+    retryDelay,
+    retryBackoff,
+    retryMaxDelay,
+    retryJitter,
+    retryExcept,
+  } = options;
   const policy = {
     ...(retryDelay !== undefined && { delaySeconds: retryDelay }),
     ...(retryBackoff !== undefined && { backoffFactor: retryBackoff }),
     ...(retryMaxDelay !== undefined && { maxDelaySeconds: retryMaxDelay }),
+    ...(retryJitter !== undefined && { jitter: retryJitter }),
     ...(retryExcept !== undefined && { nonRetryableExitCodes: retryExcept }),
   };
   if (attempts !== undefined) return { attempts, ...policy };

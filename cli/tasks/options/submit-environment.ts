@@ -78,6 +78,8 @@ export function createSubmitEnvironment(
   };
   return {
     apply: (request, own) => {
+      // A call has the directory and the variables of its worker.
+      if (request.function !== undefined && own === undefined) return request;
       const sources = { ...common, ...loadSecrets(own) };
       const { secrets, namedSecrets } = toSecretFields(sources, request.namedSecrets);
       const exposed = findExposedSecret(request, secrets ?? {});

@@ -21,6 +21,7 @@ import { addRetryOptions } from './retry-options.ts';
 import { addGetOption, addSourceOptions } from './source-options.ts';
 import { addHostOptions, addWaitOptions } from './start-options.ts';
 import { addStopOptions } from './stop-options.ts';
+import { addThrottleOption } from './throttle-option.ts';
 
 /** Adds the options of `submit`, with their listeners. */
 export function addSubmitOptions(command: Command, deps: CommandDeps): Command {
@@ -116,7 +117,7 @@ export function addSubmitOptions(command: Command, deps: CommandDeps): Command {
       'higher goes first in the queue; above 0 only for managers',
       parseInteger,
     );
-  addRetryOptions(command)
+  addRetryOptions(addThrottleOption(command))
     .option('--no-requeue', 'count an attempt that is lost, drained or preempted against --retry')
     .option(
       '--unreachable-seconds <time>',

@@ -1,7 +1,9 @@
 /** The commands that run with a service's settings: `beforeDeploy`, and the schedules of an application. */
+
 import { z } from 'zod';
 import { limits } from '../../core/limits.ts';
 import { resourceRequest } from '../../resources/resources.ts';
+import { functionName } from '../../tasks/calls/function-declaration.ts';
 import { timingFields } from '../../tasks/cron-api.ts';
 import { submitRequest } from '../../tasks/task-request.ts';
 import { serviceName } from './names.ts';
@@ -29,11 +31,20 @@ export const serviceSchedule = z
     ),
     command: submitRequest.shape.command,
     argv: submitRequest.shape.argv,
+    function: functionName.optional().describe("Calls this function of the service's workers"),
+    input: submitRequest.shape.input,
     timeoutSeconds: submitRequest.shape.timeoutSeconds,
     resources: commandResources,
     ...timing,
   })
-  .refine(hasOneCommand, 'give either command or argv');
+  .refine(
+    (one) => [one.command, one.argv, one.function].filter((run) => run !== undefined).length === 1,
+    'give one of command, argv and function',
+  )
+  .refine(
+    (one) => (one.function === undefined ? one.input : one.resources) === undefined,
+    'input goes with function, and resources with a command',
+  );
 export type ServiceSchedule = z.output<typeof serviceSchedule>;
 
 export const serviceSchedules = z

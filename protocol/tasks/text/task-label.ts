@@ -44,3 +44,10 @@ export function formatTaskLabel(task: TaskRef & { readonly name: string }): stri
 export function formatStateName(state: TaskState): string {
   return state.replace('TASK_', '').toLowerCase();
 }
+
+export function hasLabels(
+  { labels: own = {} }: { readonly labels?: Readonly<Record<string, string>> | undefined },
+  wanted: Readonly<Record<string, string>> = {},
+): boolean {
+  return Object.entries(wanted).every(([name, value]) => own[name] === value);
+}

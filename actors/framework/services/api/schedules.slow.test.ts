@@ -43,6 +43,17 @@ function endRun(state: 'TASK_FINISHED' | 'TASK_FAILED' = 'TASK_FINISHED'): void 
 
 const getLastTask = () => world.call('task.get', { taskId: show().lastRun!.taskId });
 
+test('a schedule can call a function, and is unchanged when it is applied again', () => {
+  const fields = { command: undefined, function: 'cleanup', input: { days: 7 } };
+  deploy(fields);
+  expect(show().task).toMatchObject({ name, function: 'cleanup', input: { days: 7 } });
+  expect(apply({ [name]: { ...backup, ...fields } }, [shop], 'plan').schedules).toMatchObject([
+    { action: 'none' },
+  ]);
+  awaitDueTime();
+  expect(show().lastSkipped?.reason).toContain('"cleanup"');
+});
+
 describe('a run', () => {
   test('has the last good version, and its own command, time limit and resources', () => {
     world.call('secret.set', { name: 'shop/db', value: 'hush' });

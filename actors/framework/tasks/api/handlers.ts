@@ -45,6 +45,7 @@ import {
 import { addExpectedStart } from '../queries/expected-start.ts';
 import { explainTask } from '../queries/explain.ts';
 import { listTasks } from '../queries/list.ts';
+import { createLabelMatcher, resolveKey } from '../queries/private-filters.ts';
 import { createProjection } from '../queries/projection.ts';
 import { applyToHeld, applyToMatches, retryMatches } from '../search/bulk-actions.ts';
 import { translateFilter } from '../search/query.ts';
@@ -206,7 +207,9 @@ export function createTaskHandlers(
           respond(warnings.length === 0 ? page : { ...page, warnings });
         };
         const toView = createProjection({ ...explainDeps, deps, caller }, filter.fields);
-        framework.scans.answer(listTasks(taskStore, filter, toView), sendReply, refuse);
+        const resolved = resolveKey(taskStore, filter, caller);
+        const steps = listTasks(taskStore, resolved, toView, createLabelMatcher(filter, caller));
+        framework.scans.answer(steps, sendReply, refuse);
       },
     },
     'task.search': {

@@ -21,6 +21,20 @@ describe('a call', () => {
     expect(cluster.get(taskId).request).toMatchObject({ function: 'echo', input: { id: 7 } });
   });
 
+  test('is found by its key and by its labels, also in the history', () => {
+    const { cluster } = setUp();
+    const [first, second] = ['a', 'b', 'c'].map((key) =>
+      cluster.call({ idempotencyKey: key, labels: { key, all: 'yes' } }),
+    );
+    cluster.run(60_000);
+    const list = (filter: object) =>
+      (cluster.ask('task.list', filter).tasks as { taskId: string }[]).map(({ taskId }) => taskId);
+    expect(list({ idempotencyKey: 'a' })).toEqual([first]);
+    expect(list({ idempotencyKey: 'a', states: ['TASK_FAILED'] })).toEqual([]);
+    expect(list({ idempotencyKey: 'd' })).toEqual([]);
+    expect(list({ labels: { key: 'b', all: 'yes' } })).toEqual([second]);
+  });
+
   test.each([[null], [0], [false], [''], [undefined]])('keeps the input and result %j', (input) => {
     const { cluster } = setUp();
     const taskId = cluster.call({ input });

@@ -10,6 +10,7 @@ import { parseQualifiedName, qualifyName } from '#protocol/auth/owned-names.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import type { ScheduleChange } from '#protocol/services/service-views.ts';
 import type { ServiceSchedule, ServiceSchedules } from '#protocol/services/spec/commands.ts';
+import { parseSubmission } from '#protocol/tasks/parse-submission.ts';
 import { submitRequest } from '#protocol/tasks/task-request.ts';
 import type { DeclaredSchedules, ScheduleScope } from '../../services/model/contract.ts';
 import type { Admission } from '../submit/admission.ts';
@@ -71,7 +72,13 @@ export class ApplicationSchedules implements DeclaredSchedules {
     return Object.fromEntries(
       own.map(({ name, definition }) => {
         const { schedule: cron, timeZone, missed, overlap, resources } = definition;
-        const { command, argv, timeoutSeconds } = definition.submission.request;
+        const {
+          command,
+          argv,
+          function: called,
+          input,
+          timeoutSeconds,
+        } = definition.submission.request;
         const fields = {
           cron,
           timeZone,
@@ -80,6 +87,8 @@ export class ApplicationSchedules implements DeclaredSchedules {
           resources,
           command,
           argv,
+          function: called,
+          input,
           timeoutSeconds,
         };
         return [parseQualifiedName(name).name, { ...fields, service }];
@@ -99,7 +108,7 @@ export class ApplicationSchedules implements DeclaredSchedules {
 
   private build(scope: ScheduleScope, name: string, fields: ServiceSchedule, caller: Caller) {
     const { deps, scheduler } = this;
-    const { cron, command, argv, timeoutSeconds, ...rest } = fields;
+    const { cron, command, argv, function: called, input, timeoutSeconds, ...rest } = fields;
     const { owner, queue } = scope.get(fields.service)!;
     const storedName = qualifyName(name, owner);
     const before = scheduler.store.byName.get(storedName);
@@ -111,7 +120,10 @@ export class ApplicationSchedules implements DeclaredSchedules {
         `a schedule of this name ${origin}: choose another name, or run "mesozoo cron rm ${qualifyName(name, owner, caller.name)}"`,
       );
     }
-    const request = submitRequest.parse({ name, command, argv, timeoutSeconds, queue });
+    const request =
+      called === undefined
+        ? submitRequest.parse({ name, command, argv, timeoutSeconds, queue })
+        : parseSubmission({ name, function: called, input, timeoutSeconds });
     this.admission.admit('schedule', { request, owner }, caller);
     validateSize({ request, owner }, deps.getRecordBytesMax());
     return scheduler.build(storedName, { ...rest, schedule: cron, submission: { request } });

@@ -69,7 +69,8 @@ export function buildRun(
 
 function buildTasks(schedule: Schedule, services: ScheduledServices): ScheduledTask[] {
   const { service, resources, submission } = schedule.definition;
-  if (service === undefined) return listScheduledTasks(schedule.definition);
+  if (service === undefined || submission.request.function !== undefined)
+    return listScheduledTasks(schedule.definition);
   const { name, command, argv, timeoutSeconds } = submission.request;
   const written = { command, argv, timeoutSeconds, resources };
   const { request, payload } = services.buildRun(service, getOwner(schedule), written);

@@ -43,6 +43,7 @@ export function* listTasks(
   taskStore: TaskStore,
   filter: Filter,
   toView: (task: Task) => TaskView,
+  isSelected: (task: Task) => boolean = () => true,
 ): Steps<TaskReplies['list']> {
   const query = { ...filter, after: resolveCursor(taskStore, filter) };
   const found = yield* selectPage(taskStore, query);
@@ -67,7 +68,7 @@ export function* listTasks(
     if (task === undefined) continue;
     // The task may have changed since its slice, and the history applies `untilMs` only roughly. The
     // last task stays, as the cursor of the next page.
-    const isMatch = matches(toColumns(task)) && !isTooLate(task, query);
+    const isMatch = matches(toColumns(task)) && !isTooLate(task, query) && isSelected(task);
     if (!isMatch && !(more && match === page.at(-1))) {
       yield;
       continue;

@@ -57,7 +57,7 @@ export function toRunView(
     input: withInput(task).input,
     context: run.snapshot?.context,
     output: task.chart.isFinal ? task.attempt?.result : undefined,
-    error: run.error,
+    failure: run.error,
     steps: run.steps.map(({ name, taskId, isAbandoned }) => {
       return { name, taskId, state: taskStore.get(taskId)?.chart.state, isAbandoned };
     }),

@@ -121,7 +121,7 @@ test('an unhandled error stops a run, is a problem, and a retry repeats the step
   expect(cluster.getRun(run)).toMatchObject({
     status: 'stopped',
     states: ['charging'],
-    error: {
+    failure: {
       message: expect.stringMatching(
         /"charging invoke 0" has failed, and has no onError: Error: declined/,
       ),
@@ -196,7 +196,7 @@ test.each([
   cluster.deploy([defineWorkflow(machine)]);
   const run = cluster.start('w', '1');
   cluster.sendEvent(run, { type: 'GO' });
-  expect(cluster.getRun(run).error!.message).toContain(message);
+  expect(cluster.getRun(run).failure!.message).toContain(message);
 });
 
 test('a transition is repeated when its worker dies, until it has killed three', () => {

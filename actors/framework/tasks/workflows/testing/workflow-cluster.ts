@@ -34,7 +34,7 @@ export class WorkflowCluster extends CallCluster {
   /** Sends `mz.workflow.<name>`, lets the run settle, and returns the reply. Throws a refusal. */
   tell(name: string, request: object): Record<string, unknown> {
     const reply = this.ask(`workflow.${name}`, request);
-    if (reply.error !== undefined && name !== 'get') throw new Error(JSON.stringify(reply.error));
+    if (reply.error !== undefined) throw new Error(JSON.stringify(reply.error));
     this.run(50);
     return reply;
   }
@@ -49,6 +49,6 @@ export class WorkflowCluster extends CallCluster {
 
   getRun(taskId: string): RunView {
     this.run(50);
-    return this.ask('workflow.get', { taskId }) as unknown as RunView;
+    return this.tell('get', { taskId }) as unknown as RunView;
   }
 }

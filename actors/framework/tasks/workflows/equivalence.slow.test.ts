@@ -4,7 +4,7 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type AnyActor, createActor, fromPromise } from 'xstate';
 import { defineWorkflow, fromFunction } from '#actors/shared/workflows/definition.ts';
-import { isLong } from '#tests/long-form.ts';
+import { scaleRuns } from '#tests/long-form.ts';
 import { createRandomMachine, EVENT_TYPES, type Pick } from './testing/random-machine.ts';
 import { WorkflowCluster } from './testing/workflow-cluster.ts';
 
@@ -104,9 +104,9 @@ class Subject extends WorkflowCluster {
       for (const [sequence, { taskId }] of stepWorker.running)
         if (stepWorker.aborted.has(sequence)) stepWorker.finish(taskId, { result: '1' });
     }
-    const { status, states, context, error } = this.getRun(taskId);
+    const { status, states, context, failure } = this.getRun(taskId);
     const steps = [...stepWorker.running.values()].map(({ input }) => JSON.parse(input!)).sort();
-    return { status, states: states.toSorted(), context, steps, error };
+    return { status, states: states.toSorted(), context, steps, failure };
   }
 }
 
@@ -149,6 +149,6 @@ async function compare(seed: number): Promise<void> {
 
 test('a run has the states, context and steps of plain XState after every trigger', async () => {
   await fc.assert(fc.asyncProperty(fc.noShrink(fc.nat()), compare), {
-    numRuns: isLong ? 500 : 15,
+    numRuns: scaleRuns(160),
   });
-}, 600_000);
+});
