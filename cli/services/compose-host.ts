@@ -1,6 +1,8 @@
 /** Compares a Compose file with this machine: its agent, and what Compose itself has created here. */
+
 import type { VolumeView } from '#protocol/cluster/volume-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
+import type { Constraint } from '#protocol/resources/constraints.ts';
 import type { ServiceInput } from '#protocol/services/service-spec.ts';
 import { toFullName } from '#protocol/services/spec/names.ts';
 import { listAgents } from '../core/agent-lookup.ts';
@@ -47,7 +49,7 @@ export async function checkComposeHost(
 async function requireAgent(context: Context, specs: readonly ServiceInput[]): Promise<void> {
   const tied = specs.find(({ constraints }) => constraints !== undefined);
   if (tied === undefined) return;
-  const hostname = tied.constraints![0]!.equals;
+  const { equals: hostname } = tied.constraints![0] as Constraint;
   const agents = await listAgents(context.connection);
   if (agents.some((one) => [one.hostname, one.alias].includes(hostname) && one.state !== 'gone'))
     return;

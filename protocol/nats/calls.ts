@@ -191,7 +191,7 @@ const repeatable: { readonly [Name in CallName]?: Rule<Name> } & Record<PublicNa
 
 /** Whether a request may be sent again after an attempt with an unknown outcome. */
 export function mayRepeat<Name extends CallName>(name: Name, request: CallRequest<Name>): boolean {
-  const rule: Rule<Name> | undefined = repeatable[name];
+  const rule = repeatable[name] as Rule<Name> | undefined;
   return typeof rule === 'function' ? rule(request) : rule === true;
 }
 

@@ -1,7 +1,7 @@
 /** `mesozoo call FUNCTION [INPUT]`: calls a function that a worker serves. */
 
 import type { Command } from 'commander';
-import { qualifyName } from '#protocol/auth/owned-names.ts';
+import { parseQualifiedName, qualifyName } from '#protocol/auth/owned-names.ts';
 import type { Throttle } from '#protocol/tasks/spec/throttle.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { readAllPages } from '#runtime/nats/pages.ts';
@@ -77,6 +77,7 @@ async function runCall(
 ): Promise<number> {
   const { connection } = context;
   const request: SubmitInput = {
+    name: parseQualifiedName(name).name,
     function: name,
     input:
       inputWord === undefined ? undefined : await readJsonArgument(context, inputWord, 'input'),

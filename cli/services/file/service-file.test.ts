@@ -210,7 +210,7 @@ schedules:
       'service: db, command: a',
       /:5: schedules.backup.service: db is not among the services: use web/,
     ],
-    ['service: web', /:5: schedules.backup: give either command or argv/],
+    ['service: web', /:5: schedules.backup: give one of command, argv and function/],
     ['service: web, command: a, tz: UTC', /:5: schedules.backup.*tz/],
     ["service: web, command: 'a ${{ var.AT }}'", /schedules.backup.command: .*service's env/],
     ["service: web, argv: [a, '${{ secret.A }}']", /schedules.backup.argv.1: .*service's env/],

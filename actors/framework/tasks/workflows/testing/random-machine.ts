@@ -72,7 +72,10 @@ class Behaviour {
     const { pick } = this;
     Object.assign(state, { entry: this.createTrace(), exit: this.createTrace() });
     if (state.type === 'final') return;
-    const on = EVENT_TYPES.filter(() => pick(2) === 0).map((type) => [type, this.createHandlers()]);
+    const on: [string, object[]][] = EVENT_TYPES.filter(() => pick(2) === 0).map((type) => [
+      type,
+      this.createHandlers(),
+    ]);
     if (pick(3) === 0) on.push(['RAISED', [this.createTransition()]]);
     state.on = Object.fromEntries(on);
     if (pick(3) === 0) state.after = { [this.pickDelayMs()]: this.createTransition() };
