@@ -9,6 +9,7 @@ import { parseServerLine } from '#actors/coord/membership/server-lines.ts';
 import { MemoryHistory } from '#actors/framework/tasks/history/memory-store.ts';
 import { HistoryReplica } from '#actors/framework/tasks/history/replica.ts';
 import { SecretReplica } from '#actors/master/auth/secrets/replica.ts';
+import { createTestSource } from '#actors/master/sources/testing/test-source.ts';
 import { parseBasicLogin } from '#actors/shared/http/passwords.ts';
 import { VirtualWorld } from '#actors/testing/virtual-world.ts';
 import { encodeReply } from '#cli/slurm/pmi/codec.ts';
@@ -25,6 +26,7 @@ import {
   PROTOBUF_TYPE,
 } from '#protocol/mesos/codec/codec.ts';
 import { RecordReader, toRecord } from '#protocol/mesos/codec/recordio.ts';
+import { decodeBatch, encodeBatch, listReferences } from '#protocol/sources/objects.ts';
 import { DnsZone } from '#runtime/proxy/dns-zone.ts';
 import { ProtocolDetector } from '#runtime/proxy/observers/detector.ts';
 import type { Observer } from '#runtime/proxy/observers/observer.ts';
@@ -90,6 +92,11 @@ fuzz({
     { type: 'has', ids: ['a'.repeat(32)], wantsReply: true },
     { type: 'put', id: 'a'.repeat(32), sealed: 'text', usedAtMs: 1 },
   ]),
+  "a batch of a source's objects": {
+    samples: [encodeBatch([...createTestSource({ a: 'a', 'b/c': '' }).objects.values()])],
+    parse: (bytes) => decodeBatch(bytes).map(listReferences),
+    errors,
+  },
   "inspector's watch request": { samples: [{ watch: ['task.a'] }], parse: parseWatchRequest },
   'NATS request': {
     samples: [request, encode({ ...request, data: Uint8Array.of(1, 2) }, 'msgpack')],

@@ -19,6 +19,8 @@ interface Job {
   readonly waiting: ((isComplete: boolean) => void)[];
   /** The master that has answered last. Without one, we ask all. */
   peer: string | undefined;
+  /** Whether a master was ever named as having the source. Only the first counts, so the job ends. */
+  hasHint: boolean;
   /** The objects that the last verification has found missing, and that have not arrived yet. */
   missing: Uint8Array;
 }
@@ -47,7 +49,15 @@ export class SourceFetcher {
    */
   complete(source: SourceName, done: (isComplete: boolean) => void, peer?: string): void {
     const key = toSourceKey(source);
-    const job = this.jobs.get(key) ?? { source, waiting: [], peer, missing: new Uint8Array(0) };
+    const job = this.jobs.get(key) ?? {
+      source,
+      waiting: [],
+      peer: undefined,
+      hasHint: false,
+      missing: new Uint8Array(0),
+    };
+    // A job may be waiting in vain for a lost source that its owner has just uploaded again.
+    if (peer !== undefined && !job.hasHint) Object.assign(job, { peer, hasHint: true });
     job.waiting.push(done);
     if (this.jobs.has(key)) return;
     this.jobs.set(key, job);

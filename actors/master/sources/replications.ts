@@ -11,11 +11,14 @@ const RESEND_MS = 500;
 /** As for secrets. A master that is silent for longer fetches the source when it returns. */
 const SILENCE_MS = 2_000;
 
+type Done = (isEverywhere: boolean) => void;
+
 interface Replication {
   readonly source: SourceName;
-  readonly waiting: (() => void)[];
+  readonly waiting: Done[];
   /** The masters that have stored the source, or cannot. */
   readonly answered: Set<string>;
+  hasFailed: boolean;
   /** The number of other masters; infinite until it is known. */
   others: number;
   /** The monotonic time at which a master last said that it is still at work. */
@@ -37,7 +40,7 @@ export class SourceReplications {
   }
 
   /** `done` is called later, and never if the leadership ends first. */
-  replicate(source: SourceName, done: () => void): void {
+  replicate(source: SourceName, done: Done): void {
     const { clock, client } = this.deps;
     const running = this.byKey.get(toSourceKey(source));
     if (running !== undefined) {
@@ -48,6 +51,7 @@ export class SourceReplications {
       source,
       waiting: [done],
       answered: new Set(),
+      hasFailed: false,
       others: Number.POSITIVE_INFINITY,
       heardAtMs: clock.monotonicMs(),
       timer: undefined,
@@ -70,7 +74,10 @@ export class SourceReplications {
     if (replication === undefined) return;
     if (state === 'pending') replication.heardAtMs = clock.monotonicMs();
     else replication.answered.add(from);
-    if (state === 'failed') log.warn('a master cannot store a source', { master: from, owner, id });
+    if (state === 'failed') {
+      log.warn('a master cannot store a source', { master: from, owner, id });
+      replication.hasFailed = true;
+    }
     if (replication.answered.size >= replication.others) this.finish(replication);
   }
 
@@ -91,6 +98,7 @@ export class SourceReplications {
     if (this.byKey.get(key) !== replication) return;
     this.byKey.delete(key);
     replication.timer?.cancel();
-    for (const done of replication.waiting) done();
+    const { waiting, answered, others, hasFailed } = replication;
+    for (const done of waiting) done(!hasFailed && answered.size >= others);
   }
 }

@@ -2,13 +2,15 @@
 import type { Clock } from '#actors/ports/actor.ts';
 import { type Holder, SharedLimit } from '#actors/shared/auth/shared-limit.ts';
 import type { Problem } from '#protocol/cluster/problems.ts';
-import type { MesozooError } from '#protocol/core/errors.ts';
+import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { CommittedSources } from './catalog.ts';
 import type { SourceReplica } from './replica.ts';
 
 /** A sweep reads all directories, so refused uploads do not start one after another. */
 const SWEEP_AGAIN_MS = 60_000;
+/** Each upload that waits for a sweep holds a batch in memory. */
+const WAITING_MAX = 64;
 
 const refusal = {
   code: 'QUOTA_EXCEEDED',
@@ -68,6 +70,8 @@ export class SourceShares {
       this.objectLimit.findRefusal(replica.local.objects, holder);
     const retry = () => this.makeRoom(owner, bytes, done);
     if (refusal === undefined) done();
+    else if (this.waiting?.length === WAITING_MAX)
+      done(new MesozooError('TOO_MANY_REQUESTS', 'the master is deleting old sources: try again'));
     else if (this.waiting !== undefined) this.waiting.push(retry);
     else if (catalog.evict(owner) || clock.monotonicMs() - this.sweptAtMs >= SWEEP_AGAIN_MS) {
       this.waiting = [retry];

@@ -99,7 +99,8 @@ export class SourceManager {
 
   commit(source: SourceName, { respond, refuse }: Outcome<SourceResult<'verify'>>): void {
     const { catalog, shares } = this;
-    const register = (size: SourceResult<'verify'>) => {
+    const register = (result: SourceResult<'verify'>) => {
+      if ('missing' in result) return respond(result);
       try {
         if (!catalog.has(source)) shares.requireRoomForSource(source.owner);
       } catch (error) {
@@ -108,13 +109,17 @@ export class SourceManager {
       }
       catalog.add(source);
       // The dispatcher sends the reply when the znode is committed.
-      respond(size);
+      respond(result);
     };
     const onVerified = (result: SourceResult<'verify'>) => {
       if ('missing' in result) return respond(result);
       this.missingSinceMs.delete(toSourceKey(source));
       this.deps.replica.reconciler.lacking.delete(toSourceKey(source));
-      this.replications.replicate(source, () => register(result));
+      this.replications.replicate(source, (isEverywhere) => {
+        if (isEverywhere) register(result);
+        // A standby's fetch may have failed because it has found our own copy damaged.
+        else this.run('verify', source, { respond: register, refuse });
+      });
     };
     // A sweep that is under way keeps what is verified, and one that starts later what is pinned.
     this.deps.replica.reconciler.pin(toSourceKey(source));

@@ -275,6 +275,19 @@ test('a damaged pack is replaced from another master', () => {
   expect(fetch(launch())).toEqual(files);
 });
 
+test('a commit fails if a standby finds the only copy damaged, and the upload repairs it', () => {
+  upload(source);
+  [...disks.a!.contents.values()].at(-1)!.subarray(-8).fill(0);
+  // The standby's own fetch goes unanswered, and is still waiting at the commit.
+  cluster.world.intercept = ({ subject }) =>
+    subject.startsWith('mz.replicas.') ? 'lose' : 'deliver';
+  const next = master('b');
+  cluster.world.intercept = () => 'deliver';
+  expect(upload(source)).toBeGreaterThan(0);
+  replaceLeader(() => next);
+  expect(fetch(launch())).toEqual(files);
+});
+
 test('a full disk refuses an upload at the leader, and on a standby only costs its copy', () => {
   const fill = (disk: string) => {
     disks[disk]!.write = () => {
