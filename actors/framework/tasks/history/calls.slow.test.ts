@@ -100,7 +100,8 @@ test('a call and its key expire after the time of its function, unless a live ta
   cluster.run(110_000);
   expect(cluster.listResults([unused])).toEqual([1]);
   cluster.run(30_000);
-  const listCodes = () => [lasting, used, unused].map((taskId) => cluster.getCode('task.get', { taskId }));
+  const listCodes = () =>
+    [lasting, used, unused].map((taskId) => cluster.getCode('task.get', { taskId }));
   expect(listCodes()).toEqual([undefined, undefined, 'NO_TASK']);
   cluster.ask('task.kill', { taskId: dependent });
   cluster.run(20_000);

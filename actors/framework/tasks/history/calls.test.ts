@@ -17,14 +17,17 @@ test('ended calls leave the tree, and the next leader has their results, numbers
     taskId: ids[7],
     request: before.request,
   });
-  expect(cluster.getCode('task.get', { taskId: ids[7]!.replace(/\w+$/, '0123456789') })).toBe('NO_TASK');
-  expect(cluster.callAll(range(400, 400), {}, 'key')).toEqual(ids.slice(400));
-  expect(cluster.getCode('task.submit', { function: 'echo', input: 1, idempotencyKey: 'key3' })).toBe('IDEMPOTENCY_CONFLICT');
-  expect(cluster.getCode('task.submit', { name: 'job', command: 'true', idempotencyKey: 'key3' })).toBe(
-    'IDEMPOTENCY_CONFLICT',
+  expect(cluster.getCode('task.get', { taskId: ids[7]!.replace(/\w+$/, '0123456789') })).toBe(
+    'NO_TASK',
   );
+  expect(cluster.callAll(range(400, 400), {}, 'key')).toEqual(ids.slice(400));
+  expect(
+    cluster.getCode('task.submit', { function: 'echo', input: 1, idempotencyKey: 'key3' }),
+  ).toBe('IDEMPOTENCY_CONFLICT');
+  expect(
+    cluster.getCode('task.submit', { name: 'job', command: 'true', idempotencyKey: 'key3' }),
+  ).toBe('IDEMPOTENCY_CONFLICT');
   expect(cluster.countUsed()).toBe(800);
   expect(cluster.get(cluster.call()).number).toBe(before.number + 793);
   expect(cluster.crashes).toEqual([]);
 });
-
