@@ -156,7 +156,7 @@ export async function createProgram(
 ): Promise<Command> {
   const { stdout, stderr } = deps.platform;
   const program = new Command('mesozoo')
-    .description('A cluster kernel over NATS: a coordination service and a scheduler.')
+    .description('Runs commands, functions, workflows and services on your own hosts.')
     .version(version, '-V, --version')
     .exitOverride()
     .configureOutput({
@@ -167,18 +167,19 @@ export async function createProgram(
     .enablePositionalOptions()
     .showHelpAfterError('(add --help for usage)')
     .addHelpText(
-      'after',
-      `
-Examples:
+      'before',
+      `For a first day:
   mesozoo up                          start a cluster on this host
-  mesozoo submit -- echo hi           run a command on an agent and wait for it
+  mesozoo submit -- echo hi           run a command and wait for it
+  mesozoo service apply worker.yaml   deploy a service, or a worker for your functions
+  mesozoo call greet '"world"'        call a function
   mesozoo ps                          list waiting and running tasks
   mesozoo logs 12                     print the output of task 12
-  mesozoo status                      show masters, coords, agents and metrics
+  mesozoo status                      show the cluster's health
   mesozoo host invite                 print the command that adds another host
-  mesozoo zk ls /                     list znodes
-${exitCodesHelp}`,
-    );
+`,
+    )
+    .addHelpText('after', exitCodesHelp);
   addClusterOptions(program);
   if (args[0] === '--version' || args[0] === '-V') return program;
   const commands = Object.entries({ 'Start and stop:': extraCommands, ...commandGroups }).flatMap(

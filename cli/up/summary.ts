@@ -3,6 +3,7 @@
  * commands to try next.
  */
 
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Login } from '#protocol/auth/logins.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -98,12 +99,7 @@ function printAddresses(deps: SummaryDeps, { cluster, logins }: ReadyCluster): v
   if (logins !== undefined) printNatsLogin(deps, cluster.natsUrl);
   // On an existing NATS, the other protocols' addresses would hide the two that its users need.
   if (options.nats === undefined || options.zooCfg !== undefined)
-    for (const line of [
-      ...formatAddressLines(cluster.memberPorts, cluster.memberHosts),
-      formatMesosLine(cluster),
-      ...formatMetricsLines('masters', cluster.httpPorts.masters),
-      ...formatMetricsLines('agents', cluster.httpPorts.agents),
-    ])
+    for (const line of [...listZooKeeperLines(cluster, options), formatMesosLine(cluster)])
       terminal.line(line);
   if (logins !== undefined) terminal.line(`Access: ${logins.summary}`);
   if (logins !== undefined && !isAnonymous)
@@ -135,9 +131,10 @@ function printNextSteps({ terminal, options, data, command }: SummaryDeps, clust
     // The single quotes make the task's shell expand the variables, not the user's.
     ['submit', ` -- 'echo "hello from $(hostname), in $PWD"'`],
     ['status', ''],
-    ['zk ls', ' /mesozoo'],
   ])
     terminal.line(`  ${terminal.bold(`${name} ${subcommand}${natsOption}${args}`)}`);
+  const tutorial = join(import.meta.dirname, '../../docs/tutorials/workflow.md');
+  terminal.line(`Then deploy a function and a workflow, in ten minutes: ${formatPath(tutorial)}`);
   terminal.line();
   const dataOption = data.path === findDefaultData() ? '' : ` --data ${formatPath(data.path)}`;
   const stop = options.detach ? `Run "${name} down${dataOption}"` : 'Press Ctrl-C';
@@ -175,11 +172,13 @@ function formatMesosLine({ httpPorts, memberPorts }: Cluster): string {
   return `Mesos clients: http://${LOOPBACK}:${first}${formatOtherPorts(others)}, or zk://${coords}/mesos`;
 }
 
-function formatMetricsLines(kind: string, [first, ...others]: readonly number[]): string[] {
-  if (first === undefined) return [];
-  return [
-    `Prometheus metrics of ${kind}: http://${LOOPBACK}:${first}/metrics${formatOtherPorts(others)}`,
-  ];
+/** A zoo.cfg may have moved the other ports too. */
+function listZooKeeperLines(
+  { memberPorts, memberHosts }: Cluster,
+  { zooCfg }: UpOptions,
+): string[] {
+  const lines = formatAddressLines(memberPorts, memberHosts);
+  return lines.filter((line) => zooCfg !== undefined || line.startsWith('ZooKeeper clients'));
 }
 
 function formatOtherPorts(ports: readonly number[]): string {

@@ -91,7 +91,7 @@ ${index === 0 ? `leafnodes { listen: "127.0.0.1:${leafPort}" }` : ''}`),
     `${asApp} task=$(mesozoo submit --detach -- sleep 600) && mesozoo ps && mesozoo kill $task`,
   );
   expect(await run(`${asApp} mesozoo wait 1 && mesozoo logs 1`)).toContain('hello from');
-  expect((await attempt(`${asApp} mesozoo status`)).output).toContain('master-2');
+  expect((await attempt(`${asApp} mesozoo status --servers`)).output).toContain('master-2');
   const report = await inspectNats(readAddress(`${app}@${hosts}`, 'test'), 'mz');
   expect(report.warning).toBeUndefined();
   expect(await run(`mesozoo submit --nats ${leaf.host} -- echo behind </dev/null`)).toContain(

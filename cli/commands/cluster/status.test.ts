@@ -55,10 +55,13 @@ describe('status', () => {
         }),
       ),
     });
-    const { stdout, exitCode } = await cluster.run('status');
+    const { stdout, exitCode } = await cluster.run('status', '--servers');
     expect(exitCode).toBe(0);
+    const brief = (await cluster.run('status')).stdout;
+    expect(brief).toMatch(/^Health: healthy\nTasks: .*\n\nAGENT /);
+    expect(brief).not.toContain('BALLOT');
     for (const line of [
-      /^Cluster mz: m1 leads for 1m \d+s \(epoch 7\)$/m,
+      /^Cluster mz: m1 leads for 1m \d+s$/m,
       /^m1 +leading +vm:5050 +0\.1\.0$/m,
       /^1 +leading +257 +9 +12 +0\.1\.0\+c$/m,
       /^Health: healthy$/m,

@@ -1,4 +1,4 @@
-/** `mesozoo status`: masters, coords, agents, frameworks, tasks and metrics. */
+/** `mesozoo status`: the cluster's health, problems, work and free resources. */
 
 import type { Command } from 'commander';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
@@ -40,7 +40,11 @@ const healthExitCodes = {
 export function addStatus(program: Command, deps: CommandDeps): void {
   const command = program
     .command('status')
-    .description('show masters, coords, agents, frameworks, task counts and metrics')
+    .description("show the cluster's health, problems, work and free resources")
+    .option(
+      '--servers',
+      'also list the masters, coords and frameworks, as when the cluster is not healthy',
+    )
     .addHelpText(
       'after',
       `
@@ -58,7 +62,7 @@ Examples:
     );
   defineHistory(command.command('history'), deps);
   addAlertCommands(command, deps);
-  setAction(deps, command, async (context) => {
+  setAction(deps, command, async (context, options: { readonly servers?: boolean }) => {
     const reading = readHealth(context.connection, TIMEOUT_MS);
     // Only a process that cannot write its log answers this query. Usually none does, so the query
     // ends with `reading` and adds no wait of its own. Only the user `local` sends it, because NATS
@@ -70,7 +74,7 @@ Examples:
     const status = await reading;
     const nowMs = context.connection.ports.clock.wallMs();
     if (context.json) context.printJson(status);
-    else context.print(formatStatus(status, nowMs, context.coloured));
+    else context.print(`Health: ${formatHealth(status.health)}\n`);
     const { state, coords, coordsRespond, health } = status;
     if (state === undefined && coords.length === 0 && !coordsRespond)
       context.report(
@@ -85,6 +89,8 @@ Examples:
       // The user need not have access to a data directory.
       for (const text of await listFullDisks().catch(() => []))
         context.report(`mesozoo: on this host, ${sanitize(text)}`);
+    const showsServers = options.servers || health.status !== 'healthy' || hasMixedVersions(status);
+    if (!context.json) context.print(formatStatus(status, nowMs, context.coloured, showsServers));
     return healthExitCodes[health.status];
   });
 }
@@ -119,31 +125,40 @@ function* formatProblems(problems: readonly Problem[], nowMs: number): Generator
  * `state` and `metrics` come from the leading master, and are undefined if none has answered in
  * time. `masters` is read from the tree, and is empty if no coord has answered that read.
  */
-export function formatStatus(status: AssessedStatus, nowMs: number, coloured: boolean): string {
-  const { state, metrics, masters, coords, health, services = [] } = status;
+function formatStatus(
+  status: AssessedStatus,
+  nowMs: number,
+  coloured: boolean,
+  showsServers: boolean,
+): string {
+  const { state, metrics, masters, coords, services = [] } = status;
   const hosts = state?.hosts ?? [];
-  return [
-    state === undefined ? undefined : formatHeadline(state, nowMs),
-    masters.length === 0 ? undefined : formatMasters(masters, state),
-    coords.length === 0 ? undefined : formatCoords(coords),
+  const work = [
+    state === undefined ? '' : formatTaskCounts(state, coloured),
+    services.length === 0 ? '' : formatServiceCounts(services),
+  ];
+  const tables = [
     // The table of agents says everything about a single host that is up.
-    hosts.length > 1 || hosts.some(({ condition }) => condition !== 'up')
-      ? formatHosts(hosts)
-      : undefined,
-    state === undefined ? undefined : formatAgents(state),
-    state === undefined ? undefined : formatFrameworks(state),
-    state === undefined ? undefined : formatTaskCounts(state, coloured),
-    services.length === 0 ? undefined : formatServiceCounts(services),
-    metrics === undefined ? undefined : formatMetrics(metrics),
-    `Health: ${formatHealth(health)}\n`,
-  ]
-    .filter((part) => part !== undefined)
-    .join('\n');
+    (hosts.length > 1 || hosts.some(({ condition }) => condition !== 'up')) && formatHosts(hosts),
+    state && formatAgents(state),
+    metrics && formatMetrics(metrics),
+    state && formatHeadline(state, nowMs),
+    showsServers && masters.length > 0 && formatMasters(masters, state),
+    showsServers && coords.length > 0 && formatCoords(coords),
+    // One framework is the cluster's own.
+    state && (showsServers || state.frameworks.length > 1) && formatFrameworks(state),
+  ];
+  return [work.join(''), ...tables.filter(Boolean)].join('\n');
+}
+
+function hasMixedVersions({ state, masters, coords }: AssessedStatus): boolean {
+  const servers = [...masters, ...coords, ...(state?.agents ?? [])];
+  return new Set(servers.map(({ version }) => version?.split('+')[0])).size > 1;
 }
 
 function formatHeadline(state: ClusterState, nowMs: number): string {
-  const { masterId, epoch, since } = state.leader;
-  return `Cluster ${state.cluster}: ${sanitize(masterId)} leads for ${formatDuration(nowMs - since)} (epoch ${epoch})\n`;
+  const { masterId, since } = state.leader;
+  return `Cluster ${state.cluster}: ${sanitize(masterId)} leads for ${formatDuration(nowMs - since)}\n`;
 }
 
 function formatMasters(masters: readonly MasterEntry[], state: ClusterState | undefined): string {
