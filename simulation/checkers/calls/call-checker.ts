@@ -10,7 +10,12 @@ import type { CallStart } from '../../nodes/worker.ts';
 import type { CallRecords, SubmittedCall } from '../../records/call-records.ts';
 import type { World } from '../../world/world.ts';
 import { validateRun } from './runs.ts';
-import { SegmentChecker, type StoredCall, type StoredCallListener } from './segment-checker.ts';
+import {
+  formatPlace,
+  SegmentChecker,
+  type StoredCall,
+  type StoredCallListener,
+} from './segment-checker.ts';
 import { formatStart, type LedgerEntry, StartLedger } from './start-ledger.ts';
 
 /** A second, less the drift of a clock and the rounding of two times. */
@@ -28,6 +33,7 @@ export class CallChecker implements StoredCallListener {
   private readonly byLabel = new Map<string, StoredCall>();
   /** By key of a throttle: the times of its attempts, by the leader's clock and in virtual time. */
   private readonly assignments = new Map<string, { wallMs: number; atMs: number }[]>();
+  private readonly usedPlaces = new Set<string>();
   /** Its writes fence those of the earlier ones. */
   private leader = '';
 
@@ -54,6 +60,10 @@ export class CallChecker implements StoredCallListener {
   }
 
   onAssigned(call: StoredCall): void {
+    const place = formatPlace(call.node.attempt!.worker, call.node.attempt!.sequence);
+    // The worker would ignore it, and the call would wait for ever.
+    if (this.usedPlaces.has(place))
+      this.report('task-start-allowed', call, `gets ${place}, in which another has started`);
     const { key, perSecond } = call.request.throttle ?? {};
     if (perSecond === undefined) return;
     const wallMs = call.node.attempt!.stagedAtMs;
@@ -71,6 +81,7 @@ export class CallChecker implements StoredCallListener {
 
   onStart(start: CallStart): void {
     const call = this.log.calls.get(start.assignment.number);
+    this.usedPlaces.add(formatPlace(start.process.sandbox, start.assignment.sequence));
     this.ledger.onStart(start, call);
     if (call === undefined) return;
     for (const { taskId } of normalizeDependencies(call.request))

@@ -30,6 +30,8 @@ const PROBE_MS = 500;
 const SEGMENT_LENGTH_MIN = 4000;
 /** The share of the requests without a key during which the leader crashes, in some seeds. */
 const CRASH_CHANCE = 0.15;
+/** A leader shrinks the log in one turn, so this is the time for its election. */
+const SHRINKING_PROBES_MAX = 60;
 const WAITED_MAX = 50;
 
 export class CallWorkload implements Workload {
@@ -44,6 +46,7 @@ export class CallWorkload implements Workload {
   private stage: 'issuing' | 'shrinking' | 'ending' | 'removing' = 'issuing';
   private release = 0;
   private probedAtMs = 0;
+  private shrinkingProbes = 0;
 
   constructor(world: World, logOracle: LogOracle, tasks: TaskWorkload) {
     const random = world.random.fork('call workload');
@@ -91,6 +94,10 @@ export class CallWorkload implements Workload {
     const spare = 2 + this.tasks.retention!.segmentWasteLength! / SEGMENT_LENGTH_MIN;
     if (this.stage === 'shrinking' && log.segments.size <= spare + stored.length)
       this.stage = 'ending';
+    if (this.stage === 'shrinking' && ++this.shrinkingProbes > SHRINKING_PROBES_MAX) {
+      const text = `${log.segments.size} segments stay for ${stored.length} calls`;
+      this.world.violations.report('liveness', text);
+    }
     for (const { id, node, input, endedMs } of stored) {
       if (endedMs !== undefined || node.chart.killRequested) continue;
       if (node.run?.error?.name === 'WorkerDiedError') client.retryRun(id);
