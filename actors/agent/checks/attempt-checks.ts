@@ -5,6 +5,7 @@
  */
 
 import { type HealthContext, healthMachine } from '#machines/agent/health.ts';
+import { WORKER_PROGRAM } from '#protocol/services/spec/worker-command.ts';
 import {
   type CheckResults,
   HEALTH_REASON,
@@ -189,9 +190,12 @@ export class AttemptChecks {
     if (hasPassed(this.readiness!) && this.readinessFailures < threshold && !hasPassed(status))
       return;
     this.readiness = status;
-    this.failing.readiness = hasPassed(status)
-      ? undefined
-      : { message: `The readiness check fails: ${description}`, timedOut };
+    // The check of a worker is ours, and its command would mean nothing to the user.
+    const message =
+      this.attempt.task!.info.command?.value === WORKER_PROGRAM
+        ? 'The worker is still loading its functions, or the cluster has yet to accept them'
+        : `The readiness check fails: ${description}`;
+    this.failing.readiness = hasPassed(status) ? undefined : { message, timedOut };
     this.report();
   }
 
