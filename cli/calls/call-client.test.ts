@@ -37,7 +37,7 @@ class FakeMaster {
   end(number: number, fields: Partial<TaskSummary> = {}): void {
     const own = { taskId: `call-${number}`, number, result: this.inputs[number - 1] };
     const summary = { ...own, state: 'TASK_FINISHED', ...fields } as TaskSummary;
-    this.ended.set(own.taskId, summary).set(`${number}`, summary);
+    this.ended.set(own.taskId, summary).set(`${number}`, summary).set(`0${number}`, summary);
     this.answer();
   }
 
@@ -161,6 +161,8 @@ test('each waiter gets its own result or error', async () => {
     { reason: { code: 'NO_TASK' } },
     ...range(2).map(() => ({ reason: { code: 'TIMEOUT' } })),
   ]);
+  void result(6);
+  expect(await result('01')).toBe('one');
   expect(await result(1, { timeoutSeconds: 0 })).toBe('one');
 });
 

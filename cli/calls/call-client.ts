@@ -16,8 +16,7 @@ export function createCallClient(write: RequestScope, read: RequestScope): CallC
       >,
     async result(call, options) {
       const id = typeof call === 'object' ? call.taskId : String(call);
-      // A reply names a number without leading zeros.
-      const summary = await waiter.wait(id.replace(/^0+(?=\d+$)/, ''), options);
+      const summary = await waiter.wait(id, options);
       if (summary.redacted)
         throw new MesozooError(
           'NOT_ALLOWED',

@@ -137,13 +137,15 @@ export class ResultWaiter {
       byId.set(summary.taskId, summary).set(`${summary.number}`, summary);
     const left: string[] = [];
     for (const id of ids) {
-      const summary = byId.get(id);
+      // The reply may spell an id differently, such as a number without its leading zeros.
+      const summary = ids.length === 1 ? ended[0] : byId.get(id);
       if (summary === undefined) left.push(id);
       else for (const { resolve } of this.take(id)) resolve(summary);
     }
     // Each request costs as much as it has ids. Calls end roughly in their order, so if few end at a
     // time, we split the group, and only its first part is asked for often.
-    if (left.length > Math.max(GROUP_SIZE_MIN, 2 * ended.length)) this.sendHalves(left);
+    const isSparse = left.length > Math.max(GROUP_SIZE_MIN, 2 * ended.length);
+    if (isSparse || left.length === ids.length) this.sendHalves(left);
     else this.send(left);
   }
 

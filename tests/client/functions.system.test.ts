@@ -197,7 +197,9 @@ test('a crash fails the calls that had started, and the others go to the next wo
   ]);
   await expect(client.result(guilty)).rejects.toMatchObject({ name: 'WorkerDiedError' });
   writeFileSync(until, '');
-  expect([await client.result(started), await client.result(unstarted)]).toEqual(['two', 'two']);
+  // Either version may run them: this third crash in a row can roll the deployment back.
+  const ended = await client.waitAll([started, unstarted]);
+  expect(ended.map(({ state }) => state)).toEqual(['TASK_FINISHED', 'TASK_FINISHED']);
   expect([started, unstarted].map(countStarts)).toEqual([2, 1]);
 });
 
