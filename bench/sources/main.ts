@@ -79,9 +79,12 @@ async function measureRound(hosts: Hosts): Promise<void> {
   const array = `--array 1-${FURTHER_TASKS}%1 -- true`;
   const plain = await hosts.measure(`${PLAIN} ${array}`);
   const ours = await hosts.measure(`mesozoo submit --source project ${array}`);
-  const copyMs = await hosts.measureCpuMs(
-    `for n in {1..${FURTHER_TASKS}}; do cp -a project copy$n; done`,
-  );
+  let copyMs = 0;
+  for (let count = 0; count < FURTHER_TASKS; count++) {
+    copyMs += await hosts.measureCpuMs('cp -a project copy');
+    // At ten times the size, the host's disk has no room for several.
+    await hosts.server.runOk(`rm -r ${WORK}/copy`);
+  }
   const addedMs = (ours.serverCpuMs - plain.serverCpuMs) / FURTHER_TASKS;
   record("further task: server's added cpu", 'ms', addedMs, copyMs / FURTHER_TASKS);
 }
