@@ -153,7 +153,9 @@ function compare(what: string, key: keyof Result, unit: string, goal?: Figure['g
 try {
   const [agent] = (await request<ClusterState>('cluster.state')).agents;
   if (agent?.attributes[REVOCABLE_ATTRIBUTE] !== 'yes')
-    throw new Error('this host cannot lend cpus: see docs/tasks/scheduling.md#which-agents-lend');
+    throw new Error(
+      'this host cannot lend cpus: see docs/reference/scheduling.md#which-agents-lend',
+    );
   await deploy();
   await calibrate();
   for (let round = 0; round < Number(options.rounds); round++) {

@@ -1,7 +1,7 @@
 /**
- * The objects of a source, which form a Merkle tree as in git (docs/tasks/streams.md#sources). An
- * object's first byte is its type, and its name is the SHA-256 of all its bytes. The decoders accept
- * only what is safe to create on a disk, and throw BAD_REQUEST otherwise.
+ * The objects of a source, which form a Merkle tree as in git (docs/reference/streams.md#sources).
+ * An object's first byte is its type, and its name is the SHA-256 of all its bytes. The decoders
+ * accept only what is safe to create on a disk, and throw BAD_REQUEST otherwise.
  *
  * This file loads no schemas, because the command line imports it for every upload.
  */

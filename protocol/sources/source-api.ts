@@ -1,7 +1,7 @@
 /**
  * The endpoints `mz.source.<name>`, with which a user uploads a source, and the one with which an
- * agent reads it (docs/tasks/streams.md#sources). They keep no state between requests, so each may
- * be repeated, also at another leader. All answers concern only the caller's own objects.
+ * agent reads it (docs/reference/streams.md#sources). They keep no state between requests, so each
+ * may be repeated, also at another leader. All answers concern only the caller's own objects.
  */
 import { z } from 'zod';
 import { auditFrequent, defineEndpoint, replyType } from '../core/endpoint.ts';

@@ -30,7 +30,7 @@ function walk(...objects: Uint8Array[]) {
   return [...walkSource(hashObject(objects.at(-1)!), (name) => byHash.get(name))];
 }
 
-test('the example of docs/tasks/streams.md has the bytes that it shows', () => {
+test('the example of docs/reference/streams.md has the bytes that it shows', () => {
   const chunks = splitIntoChunks(Buffer.from('hi\n'));
   const item = { ...empty('a'), size: 3, chunks: chunks.map(hashObject) } as SourceItem;
   const { id, directories } = buildSource([item], hashObject);

@@ -1,6 +1,6 @@
 """A byte stream between this process and a running task, through its agent and not the master.
 
-This is the client's side of docs/tasks/streams.md, for one channel at a time. Messages
+This is the client's side of docs/reference/streams.md, for one channel at a time. Messages
 may be lost, so bytes are numbered, acknowledged, and repeated from the first that is missing.
 """
 

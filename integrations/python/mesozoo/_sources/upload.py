@@ -1,4 +1,4 @@
-"""Sends the masters what they lack of a local directory (docs/tasks/streams.md#sources)."""
+"""Sends the masters what they lack of a local directory (docs/reference/streams.md#sources)."""
 
 import asyncio
 import gzip
