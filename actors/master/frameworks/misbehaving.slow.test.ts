@@ -1,7 +1,7 @@
 /**
  * Frameworks that hoard, sleep or flood, each beside a well-behaved one. That one keeps working,
  * submitted tasks are placed, and the offender hits a limit and gets an error. The limits are
- * listed in docs/integrations/frameworks.md.
+ * listed in docs/reference/frameworks.md.
  */
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { encode } from '#protocol/core/codec.ts';
