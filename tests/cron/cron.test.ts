@@ -1,6 +1,6 @@
 /**
  * Compares our schedules with the recorded runs of Debian's cron (record.ts).
- * docs/tasks/job-files.md lists the differences.
+ * docs/reference/schedules.md lists the differences.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** The Prometheus metrics of the host's service proxy. docs/services/proxy.md lists them. */
+/** The Prometheus metrics of the host's service proxy. docs/reference/discovery.md lists them. */
 import type { ProxyMetrics } from '#protocol/services/catalog.ts';
 import type { MetricFamily } from '../../shared/prometheus.ts';
 

@@ -1,4 +1,4 @@
-/** Deployments on a real master. The first group has the rows of docs/services/deploying.md. */
+/** Deployments on a real master. The first group has rows of docs/reference/deployments.md. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { ServiceCluster, web } from './testing/service-cluster.ts';
 

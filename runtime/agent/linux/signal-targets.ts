@@ -10,7 +10,7 @@ import { type ProcessStat, readProc } from './proc.ts';
 
 const SHELL_NAME = /^-?(a|ba|da|k|z)?sh$/;
 /**
- * The agent's own bubblewrap, and the launchers that docs/services/instances.md names.
+ * The agent's own bubblewrap, and the launchers that docs/reference/deployments.md names.
  * What they do with a signal is of no use: `su` kills its child two seconds later, `timeout` signals
  * all workers, and `npm` only its shell.
  */

@@ -1,6 +1,6 @@
 # What a process inherits from the agent if it runs for a user. Whoever started the agent may have had a private file
 # open, or capabilities, keys or priorities, and fork and exec pass all of these on. This is the whole list
-# (docs/tasks/limits.md has it for users; docs/design/access.md#what-a-task-inherits has the reasons):
+# (docs/reference/isolation.md has it for users; docs/design/access.md#what-a-task-inherits has the reasons):
 #
 #   descriptors      0, 1 and 2, and those that the caller keeps                              reset_inheritance
 #   capabilities     none; the bounding set and other restrictions stay                       reset_inheritance
