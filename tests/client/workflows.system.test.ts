@@ -120,7 +120,7 @@ test('a failure without a handler stops the run, until it is repaired and retrie
   edit('steps.ts', (text) => text.replace('{ item }: Order', 'item'));
   expect(await apply()).toMatchObject({ exitCode: 0 });
   expect((await workflow('retry', 'order', '--all')).output).toBe('retried 1 run\n');
-  expect(await skipTime(client, run, { seconds: 0 })).toMatchObject({ states: ['awaiting'] });
+  expect((await skipTime(client, run, { seconds: 0 })).context).toHaveProperty('reservation');
 });
 
 test('the command line calls a function, and finds and explains the call', async () => {

@@ -13,7 +13,7 @@ import type { SourceLookup } from './submit/sources.ts';
 
 type Scope = Parameters<SourcesInUse['list']>[0];
 
-interface Stores {
+export interface Stores {
   readonly taskStore: TaskStore;
   readonly schedules: ScheduleStore;
   readonly services: ServiceStore;

@@ -10,7 +10,7 @@
 import { parseQualifiedName } from '#protocol/auth/owned-names.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { getTaskId, type TaskId } from '#protocol/core/ids.ts';
+import type { TaskId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { createSubjects, type Subjects } from '#protocol/nats/subjects.ts';
@@ -22,14 +22,10 @@ import {
   type WriteGroup,
 } from '../../client/system/bundled-framework.ts';
 import type { LaunchRecovery } from '../../client/system/launch-host.ts';
-import { forEachInSteps, TimeSlicer } from '../../core/time-slicer.ts';
+import { TimeSlicer } from '../../core/time-slicer.ts';
 import { toHolder } from '../../shared/auth/shared-limit.ts';
 import type { BundledEndpoint, EndpointHandlers } from '../../shared/scheduler/handlers.ts';
-import {
-  findServiceSecretOwners,
-  listDeliveries,
-  requireSecrets,
-} from '../services/needs/secrets.ts';
+import { findServiceSecretOwners, requireSecrets } from '../services/needs/secrets.ts';
 import { ServicesFramework } from '../services/services-framework.ts';
 import { interleavePuts } from '../services/store/write-order.ts';
 import { TaskIo } from './actions/task-io.ts';
@@ -49,9 +45,7 @@ import { NotificationController } from './completion/notifications.ts';
 import { WaitRegistry } from './completion/waits.ts';
 import { ApplicationSchedules } from './cron/declared.ts';
 import { buildSuccessMetric } from './cron/outcomes.ts';
-import { getOwner } from './cron/runs.ts';
 import { CronScheduler } from './cron/schedules.ts';
-import { listScheduledTasks } from './cron/store.ts';
 import { EndRequests } from './ends/requests.ts';
 import { EndSequence } from './ends/sequence.ts';
 import { listPastAllocations } from './history/accounting.ts';
@@ -62,7 +56,6 @@ import type { Retention } from './history/options.ts';
 import type { HistoryReplica } from './history/replica.ts';
 import { UseTracker } from './history/use-tracker.ts';
 import { ImageTasks } from './image-tasks.ts';
-import { listStoredLaunches, resumeAttempt } from './launch-recovery.ts';
 import { AttemptController } from './lifecycle/attempts.ts';
 import { TaskEventPublisher } from './lifecycle/events.ts';
 import { FailedAttempts } from './lifecycle/failed-attempts.ts';
@@ -70,15 +63,16 @@ import { MetricsCollector } from './lifecycle/metrics.ts';
 import { ReservationHolders } from './lifecycle/reservation-holders.ts';
 import { hasRequest, ResourceRequests } from './lifecycle/resource-requests.ts';
 import { TaskLifecycle, type TaskObserver } from './lifecycle/task-lifecycle.ts';
-import { isThrottled } from './lifecycle/throttles.ts';
-import { type Call, isCall, isRun, type RunTask } from './model/calls.ts';
+import { type Call, isRun, type RunTask } from './model/calls.ts';
 import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
 import { encodeTaskState, type StateEncoder } from './model/task-codec.ts';
 import { assertStateConsistent } from './model/task-consistency.ts';
 import { HeldTasks } from './queries/held-tasks.ts';
 import { TaskRecovery } from './recovery.ts';
+import { restoreTasks } from './restore-tasks.ts';
 import { SearchService } from './search/search-service.ts';
+import { createSecretUses } from './secret-uses.ts';
 import { SourceUses } from './source-uses.ts';
 import { ArchivedTasks } from './store/archived-tasks.ts';
 import { FunctionStore } from './store/function-store.ts';
@@ -111,8 +105,8 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   readonly endRequests: EndRequests;
   readonly searches: SearchService;
   readonly scans: TimeSlicer;
-  private readonly services: ServicesFramework;
-  private readonly notifications: NotificationController;
+  readonly services: ServicesFramework;
+  readonly notifications: NotificationController;
   private readonly subjects: Subjects;
   readonly events: TaskEventPublisher;
   private readonly requests: ResourceRequests;
@@ -122,7 +116,7 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
   private readonly sourceUses: SourceUses;
   readonly lookUpSource: TaskComponents['lookUpSource'] = (named) => this.sourceUses.lookUp(named);
   private readonly heldTasks = new HeldTasks();
-  private readonly recovery: TaskRecovery;
+  readonly recovery: TaskRecovery;
   private readonly encryption: TaskEncryption;
   readonly uses: UseTracker;
   readonly archiver: Archiver;
@@ -359,63 +353,14 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
     tasks: readonly Task[],
     orphans: readonly Orphan[],
   ): Steps<void> {
-    const { taskStore, lifecycle, attempts, deps } = this;
-    const arrays: Task[] = [];
-    const active: Task[] = [];
-    const activeCalls: Call[] = [];
-    const withEnds: Task[] = [];
-    taskStore.skipNumbers(this.archiver.accounting.numbersUpTo);
-    // An orphan is an element whose array the previous leader never committed.
-    for (const orphan of orphans) taskStore.removeOrphan(orphan);
-    yield* forEachInSteps(tasks, (task) => {
-      taskStore.addRecovered(task);
-      if (task.element !== undefined) lifecycle.arrays.onElementRecovered(task);
-      if (task.array !== undefined) arrays.push(task);
-      else if (task.chart.isActive) (isCall(task) ? activeCalls : active).push(task as Call);
-      if (task.ends !== undefined) withEnds.push(task);
-      if (isThrottled(task)) lifecycle.throttles.onRecovered(task);
-      this.metricsCollector.onRecovered(task);
-    });
-    this.calls.restore(activeCalls);
-    yield* this.uses.restore(tasks);
-    yield* this.ends.restore(withEnds, orphans, this.archiver.accounting.lastEnds);
-    yield* forEachInSteps(active, (task) => {
-      for (const launch of listStoredLaunches(task, taskStore)) launches.add(launch);
-      task.storedLaunches = undefined;
-    });
-    // The record of a task is damaged, but its process may still run. We let it run, so that a
-    // later leader can continue it once the record is repaired. The task of a service's instance is
-    // an exception: the service replaces a task that it cannot find, so the old process must end.
-    for (const id of this.recovery.unreadable)
-      if (this.services.findPlaceId(id) === undefined) launches.keepRunning(id);
-    yield* launches.load();
-    this.schedules.onRecovered();
-    this.notifications.onRecovered();
-    yield* forEachInSteps(tasks, (task) => {
-      if (isRun(task)) this.runs.resume(task);
-      if (!task.chart.isFinal) lifecycle.resume(task, this.recovery.unreadable);
-    });
-    for (const array of arrays) if (array.chart.isActive) lifecycle.resumeArray(array);
-    yield* forEachInSteps(active, (task) =>
-      resumeAttempt(deps.launches, launches, attempts, task, deps.ports.clock.wallMs()),
-    );
-    this.calls.holdRestored(activeCalls);
-    lifecycle.onRecovered();
-    this.deps.secrets.watchUse({
-      keptMs: this.historyMs,
-      listDeliveries: (attemptId) => {
-        const task = taskStore.get(getTaskId(attemptId));
-        return task?.request.namedSecrets ? listDeliveries(this.services.store, task) : [];
-      },
-      listIds: () => new Set(this.findSecretOwners(taskStore.all()).keys()),
-      findOwners: () => this.findSecretOwners([]),
-      hasLiveTask: (id) => taskStore.liveLimit.secretSets.has(id),
-    });
+    yield* restoreTasks(this, launches, tasks, orphans);
+    const stores = {
+      taskStore: this.taskStore,
+      schedules: this.schedules.store,
+      services: this.services.store,
+    };
+    this.deps.secrets.watchUse(createSecretUses(stores, this.historyMs));
     this.deps.sources.watchUse(this.sourceUses);
-    this.deps.ports.log.info('tasks recovered', {
-      tasks: taskStore.size,
-      live: taskStore.liveCount,
-    });
   }
 
   tick(): void {
@@ -574,18 +519,5 @@ export class TasksFramework implements BundledFramework, TaskComponents, TaskObs
 
   countByState() {
     return this.taskStore.countByState();
-  }
-
-  /** Maps the secrets of live tasks, schedules, services and `moreTasks` to their owners. */
-  private findSecretOwners(moreTasks: Iterable<Task>): Map<string, string> {
-    const owners = findServiceSecretOwners(this.services.store);
-    const add = (owner: string, { payload }: Pick<Submission, 'payload'>) => {
-      if (payload?.secretsId !== undefined) owners.set(payload.secretsId, owner);
-    };
-    for (const [id, { owner }] of this.taskStore.liveLimit.secretSets) owners.set(id, owner);
-    for (const task of moreTasks) add(task.owner, task);
-    for (const schedule of this.schedules.store.byName.values())
-      for (const task of listScheduledTasks(schedule.definition)) add(getOwner(schedule), task);
-    return owners;
   }
 }
