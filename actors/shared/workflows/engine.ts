@@ -48,6 +48,9 @@ type Timer = TransitionResult['timers'][number];
 /** The names of delayed `raise`s: this, the `id`, and a unique part. No state has such a path. */
 const RAISE_PREFIX = '.raise ';
 
+/** Marks the child that stands for a step which an earlier transition has begun. */
+const BEGUN_EARLIER = Symbol('begun earlier');
+
 export class WorkflowEngine {
   readonly index: MachineIndex;
   private readonly machine: AnyStateMachine;
@@ -78,11 +81,12 @@ export class WorkflowEngine {
     const { after, isTaken } = this.applyTrigger(request, this.createScope(effects));
     if (after.status === 'error') throw after.error;
     for (const effect of effects) this.checkEffect(effect);
+    checkChildren(after, effects);
     toExactJson(after.context, 'context', limits.runStateBytes);
     const isDone = after.status === 'done';
     const active = listActive(this.machine.root, after.value);
     const awaiting = isDone ? [] : active;
-    const steps = this.listSteps(request, awaiting, effects);
+    const steps = this.listSteps(request, after, awaiting, effects);
     const afters = this.listAfters(request, awaiting, effects);
     const snapshot = toRunSnapshot(after, active);
     const remembered = Object.values(snapshot.history ?? {}).flat();
@@ -97,11 +101,14 @@ export class WorkflowEngine {
     };
   }
 
-  private applyTrigger({ trigger, snapshot }: TransitionRequest, scope: AnyActorScope) {
+  private applyTrigger({ trigger, snapshot, steps }: TransitionRequest, scope: AnyActorScope) {
     const { machine } = this;
     if (trigger.kind === 'start')
       return { after: machine.getInitialSnapshot(scope, trigger.input), isTaken: true };
     const before = this.restore(snapshot!);
+    // With these, a `stopChild` of a step leaves a trace.
+    for (const { id } of steps.map((name) => this.find(this.index.steps, name)))
+      before.children[id] = { id, [BEGUN_EARLIER]: true };
     if (trigger.kind === 'none') return { after: before, isTaken: false };
     const event = this.toEvent(trigger);
     if (before.can(event))
@@ -167,7 +174,9 @@ export class WorkflowEngine {
     if (type === 'xstate.log') this.print(...(params.label ? [params.label] : []), params.value);
     else if (!/^xstate\.(raise|cancel|spawnChild|stopChild)$/.test(type))
       throw new Error(describeUndurableAction(type));
-    const isInvoked = () => this.index.steps.values().some(({ id }) => id === params.id);
+    const isInvoked = () =>
+      findStepBuilder(params.actorRef?.logic) !== undefined &&
+      this.index.steps.values().some(({ id }) => id === params.id);
     if (type === 'xstate.spawnChild' && !isInvoked())
       throw new Error(`the spawned actor ${UNDURABLE_ACTOR}`);
     const { delay = 0 } = type === 'xstate.raise' ? params : {};
@@ -176,13 +185,21 @@ export class WorkflowEngine {
   }
 
   /** A state that was entered has begun its steps again. One that was left at once has not. */
-  private listSteps(request: TransitionRequest, active: AnyStateNode[], effects: Effect[]) {
+  private listSteps(
+    request: TransitionRequest,
+    { children }: AnyMachineSnapshot,
+    active: AnyStateNode[],
+    effects: Effect[],
+  ) {
     const kept = this.mapKept(this.index.steps, request.steps);
     return this.index.listAwaited(active, 'steps').flatMap(({ name, id }): Step[] => {
       const spawn = effects.findLast(
         (one) => one.type === 'xstate.spawnChild' && one.params.id === id,
       );
-      if (spawn === undefined) return kept.has(name) ? [{ name, continues: kept.get(name) }] : [];
+      if (spawn === undefined && !kept.has(name)) return [];
+      if (children[id] === undefined)
+        throw new Error(`the step "${name}" was stopped by stopChild: leave its state instead`);
+      if (spawn === undefined) return [{ name, continues: kept.get(name) }];
       const { actorRef, input } = spawn.params;
       return [{ name, request: findStepBuilder(actorRef!.logic)!(input) }];
     });
@@ -225,6 +242,13 @@ export class WorkflowEngine {
 
 /** `position` is that of the effect that has set it, or -1 if an earlier transition has. */
 type PlacedTimer = Timer & { readonly position: number };
+
+/** The `spawn` of an `assign`, or of the initial context, is no action, and shows only as a child. */
+function checkChildren({ children }: AnyMachineSnapshot, effects: readonly Effect[]): void {
+  for (const child of Object.values<object>(children))
+    if (!(BEGUN_EARLIER in child || effects.some(({ params }) => params.actorRef === child)))
+      throw new Error(`the spawned actor ${UNDURABLE_ACTOR}`);
+}
 
 /** As with `setTimeout`, a time in the past means now. */
 function toDelayMs({ params }: Effect): number {

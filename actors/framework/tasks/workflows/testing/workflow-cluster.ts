@@ -14,7 +14,7 @@ export class WorkflowCluster extends CallCluster {
       if (typeof made === 'string') throw new Error(made);
       return made;
     });
-    const declared = all.map(({ name, workflow }) => ({ name, workflow }));
+    const declared = all.map(({ run, input, ...declaration }) => declaration);
     return this.addWorker(
       { concurrency: 100, functions: [...declared, ...functions.map((name) => ({ name }))] },
       {
