@@ -32,7 +32,7 @@ const isolatedIntegration = [
 /** These use tests/cluster/shared-cluster.ts, whose cluster lasts as long as their process. */
 const sharedCluster = [
   'tests/cluster/{attach,exec,reruns,schedules}.system.test.ts',
-  'tests/client/{functions,results,workflows}.system.test.ts',
+  'tests/client/{documents,functions,results,workflows}.system.test.ts',
   'tests/mesos/agent/real.system.test.ts',
 ];
 /** The long form of a campaign computes for many minutes. */
