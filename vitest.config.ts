@@ -31,7 +31,7 @@ const isolatedIntegration = [
 ];
 /** These use tests/cluster/shared-cluster.ts, whose cluster lasts as long as their process. */
 const sharedCluster = [
-  'tests/cluster/{attach,exec,reruns,schedules}.system.test.ts',
+  'tests/cluster/{attach,exec,reruns,schedules,sources}.system.test.ts',
   'tests/client/{documents,functions,results,workflows}.system.test.ts',
   'tests/mesos/agent/real.system.test.ts',
 ];

@@ -11,7 +11,7 @@ export const EACH_CHANGE = [
   ...['cli/', 'runtime/', 'supervisor/config/', 'supervisor/logins/', 'tests/architecture/'],
   ...['tests/credentials.', 'tests/fuzz/', 'tests/nats-users.', 'tests/python/no-cluster.'],
   // Scenarios on the shared clusters.
-  ...['attach', 'exec', 'reruns', 'schedules'].map((name) => `tests/cluster/${name}.`),
+  ...['attach', 'exec', 'reruns', 'schedules', 'sources'].map((name) => `tests/cluster/${name}.`),
   ...['functions', 'results', 'workflows'].map((name) => `tests/client/${name}.`),
   'tests/mesos/agent/real.',
   // Scenarios that need other settings or more agents.

@@ -254,6 +254,11 @@ const table = {
     explainMissing: () => explainMissingProgram('apptainer'),
     download: ['Apptainer from conda-forge', () => ensureCondaProgram('apptainer')],
   },
+  uv: {
+    suites: ['tests/hosts/lab/sources.'],
+    explainMissing: () => explainMissingProgram('uv'),
+    download: ['uv from conda-forge', () => ensureCondaProgram('uv')],
+  },
   'Caddy and Pebble': {
     suites: [
       'tests/hosts/lab/ingress.',

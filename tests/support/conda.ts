@@ -16,6 +16,7 @@ const versions = {
   mpirun: '5.0.11',
   kubectl: '1.34.3',
   torchrun: '2.14.1',
+  uv: '0.12.21',
 };
 type Program = keyof typeof versions;
 /** The packages of a program, if they are not named after it. */
