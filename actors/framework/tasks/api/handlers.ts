@@ -251,7 +251,7 @@ export function createTaskHandlers(
         const { scans, searches } = framework;
         const { search, cause } = request;
         const query =
-          search === undefined ? translateFilter(request) : searches.parse(search, caller.name);
+          search === undefined ? translateFilter(request) : searches.parse(search, caller);
         if (request.do !== 'retry') {
           const bulkDeps = { ...actionDeps, slicer: deps.slicer, caller };
           return scans.answer(

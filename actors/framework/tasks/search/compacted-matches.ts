@@ -16,6 +16,8 @@ import type { TaskStore } from '../store/task-store.ts';
 import type { Query } from './query.ts';
 
 const RECORDS_PER_STEP = 1000;
+/** For a query that reads each whole record, because no column has what it looks for. */
+const RECORDS_READ_MAX = 20_000;
 /** An open page repeats its searches every few seconds, and old records hardly change. */
 const CACHE_TTL_MS = 60_000;
 const CACHED_QUERIES_MAX = 32;
@@ -51,19 +53,24 @@ export class CompactedMatches {
     return found;
   }
 
-  private *read({ matches, states, ids, hints: given }: Query): Steps<CompactedRows> {
+  private *read(query: Query): Steps<CompactedRows> {
+    const { matches, states, ids, hints: given, readsRecords } = query;
     const { history } = this.taskStore.archived!;
     let hints = ids === undefined ? given! : { ...given, ...(yield* this.findPeriod(ids)) };
     const rows: Columns[] = [];
     const arrayNumbers = new Set<number>();
-    let count = 0;
+    let [count, examined] = [0, 0];
     for (let page: SearchPage | undefined; page === undefined || page.next; yield) {
       // Matches in other states only add to the counts beside the list, which are not worth reading on.
       if (states && rows.length >= limits.compactedSearchMatches)
         hints = { ...hints, states: [...states].filter(isFinal) };
       if (hints.states?.length === 0) break;
       page = history.searchCompacted(hints, page?.next, RECORDS_PER_STEP);
-      for (const row of page.rows.filter(matches)) {
+      for (const row of page.rows) {
+        if (readsRecords && ++examined > RECORDS_READ_MAX)
+          return { rows, omittedBeforeMs: row.endedAtMs + 1 };
+        if (readsRecords) yield;
+        if (!matches(row)) continue;
         if (states?.has(row.state) !== false && ++count > limits.compactedSearchMatches)
           return { rows, omittedBeforeMs: row.endedAtMs + 1 };
         rows.push(row);

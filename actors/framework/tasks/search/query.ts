@@ -1,6 +1,7 @@
 /** Turns a search query or a filter into a predicate over rows. */
 
 import {
+  type Columns,
   type HistoryQuery,
   parseQualifiedId,
   qualifyId,
@@ -14,6 +15,7 @@ import { normalizeRole } from '#protocol/resources/role-names.ts';
 import { resolveStates, stateGroups } from '#protocol/tasks/task-groups.ts';
 import { type TaskKind, taskKinds } from '#protocol/tasks/task-search.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
+import { deriveTaskId } from '../model/identity.ts';
 import { compileNamePattern, createMatcher, getKind } from '../store/filter.ts';
 import {
   type FindInstance,
@@ -28,6 +30,8 @@ export interface QueryContext {
   readonly me: string;
   readonly nowMs: number;
   readonly findInstance?: FindInstance;
+  /** Returns nothing for a task whose labels the user may not see. */
+  readonly readLabels?: (row: Columns) => Readonly<Record<string, string>> | undefined;
 }
 
 export interface Query {
@@ -42,7 +46,9 @@ export interface Query {
   readonly hints?: SearchHints;
   /** The values of `id:`, if each is an id or a number. */
   readonly ids?: readonly string[] | undefined;
-  /** Matches that are counted, but not found. Unlike `matches`, it may read a task's record. */
+  /** `matches` may read a task's record, so a scan must pause more often. */
+  readonly readsRecords?: boolean;
+  /** Matches that are counted, but not found. It may read a task's record. */
   readonly isOmitted?: Predicate;
 }
 
@@ -155,6 +161,8 @@ export function parseQuery(text: string, context: QueryContext): Query {
     throw createQueryError(`A search can have at most ${limits.searchTerms} terms.`);
   let states: ReadonlySet<TaskState> | undefined;
   const conditions: Condition[] = [];
+  const idempotencyKeys: string[] = [];
+  const labels: string[] = [];
   for (const term of terms) {
     const colon = term.indexOf(':');
     // A range of elements may have a step: `sweep_[0-100:10]`.
@@ -163,19 +171,31 @@ export function parseQuery(text: string, context: QueryContext): Query {
       continue;
     }
     const key = term.slice(0, colon).toLowerCase();
+    if (key === 'key' || key === 'label') {
+      // Their values are users' text, which may have commas.
+      if (colon === term.length - 1) throw createQueryError(`"${key}:" needs a value.`);
+      (key === 'key' ? idempotencyKeys : labels).push(term.slice(colon + 1));
+      continue;
+    }
     const buildCondition = keys.get(key);
     if (buildCondition === undefined && key !== 'state')
       throw createQueryError(
-        `Unknown key "${key}:". Valid keys are state, ${[...keys.keys()].join(', ')}.`,
+        `Unknown key "${key}:". Valid keys are state, ${[...keys.keys()].join(', ')}, key, label.`,
       );
     const values = parseValues(key, term.slice(colon + 1));
     if (buildCondition !== undefined) conditions.push(buildCondition(values, context));
     else
       states = new Set(values.flatMap(parseStates).filter((state) => states?.has(state) ?? true));
   }
+  // A key belongs to an owner, and the task's id follows from both.
+  const owners = conditions.find(({ hints }) => hints?.owners)?.hints?.owners ?? [context.me];
+  for (const key of idempotencyKeys) conditions.push(matchKey(key, owners));
+  // These come last, so that only the records of tasks that match the other terms are read.
+  for (const label of labels) conditions.push(matchLabel(label, context));
   return {
     terms,
     states,
+    readsRecords: labels.length > 0,
     matches: (row) => conditions.every(({ matches }) => matches(row)),
     // All conditions must hold, so it does not matter which of two gives a hint.
     hints: Object.assign({}, ...conditions.map(({ hints }) => hints)),
@@ -194,6 +214,21 @@ export function translateFilter({
     states: states && new Set(states),
     matches: (row) => matches(row.id === filter.array ? { ...row, array: row.id } : row),
   };
+}
+
+function matchKey(key: string, owners: readonly string[]): Condition {
+  const ids: readonly string[] = owners.map((owner) => deriveTaskId(key, owner));
+  return { ids, matches: ({ id, array }) => ids.includes(array || id) };
+}
+
+/** `term` is `NAME=VALUE`, or a name alone for any value. */
+function matchLabel(term: string, { readLabels }: QueryContext): Condition {
+  const [, name = '', value] = /^([^=]*)(?:=(.*))?$/.exec(term)!;
+  const matches: Predicate = (row) => {
+    const labels = readLabels?.(row) ?? {};
+    return Object.hasOwn(labels, name) && (value === undefined || labels[name] === value);
+  };
+  return { matches };
 }
 
 /** An empty value is an error: `owner:$UNSET` in a script must not match every owner. */

@@ -44,6 +44,7 @@ export class RowBuilder {
       name,
       owner,
       role: queue,
+      function: task.request.function,
       state,
       statusText: task.array === undefined ? this.describeStatus(task) : this.describeArray(task),
       resources: task.request.resources,
@@ -86,6 +87,8 @@ export class RowBuilder {
   }
 
   private explainQueued(task: Task): string {
+    // A call asks for no resources, but waits for a worker of its function, or for its throttle.
+    if (task.call !== undefined) return this.explain(task);
     const { reasons } = this;
     const request = toResourceRequest(task, getSubmittedTask(task).directoryAgents);
     const isByName = request.constraints?.some((one) => 'unique' in one || 'atMost' in one);

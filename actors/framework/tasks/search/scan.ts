@@ -15,6 +15,7 @@ import type { LiveSnapshot } from './live-index.ts';
 import type { Query } from './query.ts';
 
 const ROWS_PER_STEP = 1000;
+const RECORDS_PER_STEP = 20;
 
 interface MatchedElements {
   readonly elements: Columns[];
@@ -47,9 +48,10 @@ export class ScanResult {
 
   /** Adds the matches among tasks and elements. */
   *addTasks(rows: readonly Columns[]): Steps<void> {
-    const { matches, states, isOmitted } = this.query;
+    const { matches, states, isOmitted, readsRecords } = this.query;
+    const rowsPerStep = readsRecords ? RECORDS_PER_STEP : ROWS_PER_STEP;
     for (let at = 0, { length } = rows; at < length; at++) {
-      if (at % ROWS_PER_STEP === 0) yield;
+      if (at % rowsPerStep === 0) yield;
       const row = rows[at]!;
       // No column marks an array, so one whose elements are compacted arrives among the tasks.
       if (row.array === '' && this.elements.has(row.number)) this.addArray(row);

@@ -6,7 +6,7 @@
 import { catchErrors, TimeSlicer } from '#actors/core/time-slicer.ts';
 import type { Random, Timer } from '#actors/ports/actor.ts';
 import type { Columns } from '#actors/ports/history-store.ts';
-import type { Caller } from '#actors/shared/auth/caller.ts';
+import { type Caller, mayManage } from '#actors/shared/auth/caller.ts';
 import { OwnerCounts, SharedLimit, toHolder } from '#actors/shared/auth/shared-limit.ts';
 import type { MesozooError } from '#protocol/core/errors.ts';
 import type { TaskId } from '#protocol/core/ids.ts';
@@ -14,6 +14,7 @@ import { limits } from '#protocol/core/limits.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
 import { listRolePath } from '#protocol/resources/role-names.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
+import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { SearchReply, SearchRequest } from '#protocol/tasks/task-search.ts';
 import { getInstanceIndex } from '#protocol/tasks/text/task-label.ts';
 import { isCall } from '../model/calls.ts';
@@ -63,6 +64,8 @@ export class SearchService {
   private readonly lists = new Map<string, CachedList>();
   /** No column marks the task of a service, so its record is read once. */
   private readonly serviceVerdicts = new WeakMap<Columns, boolean>();
+  /** Nor does one have the labels. */
+  private readonly labels = new WeakMap<Columns, TaskRequest['labels']>();
   private readonly running = new OwnerCounts();
   private nextId = 0;
   private release: Timer | undefined;
@@ -83,7 +86,7 @@ export class SearchService {
     respond: (reply: SearchReply) => void,
     refuse: Refuse,
   ): void {
-    const query = this.parse(request.search, caller.name);
+    const query = this.parse(request.search, caller);
     const isOmitted = request.withoutServices ? (row: Columns) => this.isOfService(row) : undefined;
     this.run(caller, this.replyTo(request, { ...query, isOmitted }, caller), respond, refuse);
   }
@@ -102,12 +105,20 @@ export class SearchService {
     this.run(caller, steps(), () => undefined, refuse);
   }
 
-  parse(terms: string, me: string): Query {
+  parse(terms: string, caller: Caller): Query {
     const findInstance = (id: string) => {
       const request = this.deps.taskStore.get(id as TaskId)?.request;
       return request && getInstanceIndex(request);
     };
-    return parseQuery(terms, { me, nowMs: this.deps.clock.wallMs(), findInstance });
+    const readLabels = (row: Columns) =>
+      mayManage(caller, row.owner, row.queue)
+        ? this.labels.getOrInsertComputed(
+            row,
+            () => this.deps.taskStore.findListed(row)?.request.labels,
+          )
+        : undefined;
+    const nowMs = this.deps.clock.wallMs();
+    return parseQuery(terms, { me: caller.name, nowMs, findInstance, readLabels });
   }
 
   private isOfService(row: Columns): boolean {
@@ -177,7 +188,7 @@ export class SearchService {
         callsOmittedBeforeMs,
       };
     }
-    const [listId, { list, tally }] = yield* this.listFor(request, query, caller.name);
+    const [listId, { list, tally }] = yield* this.listFor(request, query, caller);
     const { taskStore } = this.deps;
     const open = request.open.flatMap((id) => taskStore.findIfReadable(id as TaskId)?.order ?? []);
     const { page, rowCount } = yield* list.window(request, open);
@@ -197,7 +208,12 @@ export class SearchService {
     return { ...tally, listId, rowCount, rows };
   }
 
-  private *listFor(request: SearchRequest, query: Query, me: string): Steps<[string, CachedList]> {
+  private *listFor(
+    request: SearchRequest,
+    query: Query,
+    caller: Caller,
+  ): Steps<[string, CachedList]> {
+    const me = caller.name;
     const { clock, random } = this.deps;
     const { listId = '', sort, reverse, renew } = request;
     const cacheKey = JSON.stringify([me, query.terms, sort, reverse, request.withoutServices]);
@@ -215,7 +231,7 @@ export class SearchService {
     this.lists.delete(listId);
     const found = yield* this.scan(query, me);
     const list = yield* ResultList.of(found, request);
-    const without = found.count === 0 ? yield* this.suggestTermToDrop(query, me) : undefined;
+    const without = found.count === 0 ? yield* this.suggestTermToDrop(query, caller) : undefined;
     const { counts, count, omittedBeforeMs, callsOmittedBeforeMs } = found;
     const tally = { counts, found: count, without, omittedBeforeMs, callsOmittedBeforeMs };
     const entry = { cacheKey, list, tally, countedAtMs: clock.monotonicMs() };
@@ -224,12 +240,13 @@ export class SearchService {
     return [id, entry];
   }
 
-  private *suggestTermToDrop({ terms }: Query, me: string): Steps<SearchReply['without']> {
+  private *suggestTermToDrop({ terms }: Query, caller: Caller): Steps<SearchReply['without']> {
     let best: SearchReply['without'];
     // Each candidate costs a scan, so try only the most recently typed terms.
-    for (const word of terms.slice(-3)) {
+    // Without `kind:command`, it would scan all calls.
+    for (const word of terms.filter((term) => term !== 'kind:command').slice(-3)) {
       const others = terms.filter((other) => other !== word).join(' ');
-      const { count } = yield* this.scan(this.parse(others, me), me);
+      const { count } = yield* this.scan(this.parse(others, caller), caller.name);
       if (count > (best?.found ?? 0)) best = { word, found: count };
     }
     return best;
