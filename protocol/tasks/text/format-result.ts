@@ -67,7 +67,7 @@ export function formatFailure(task: TaskWith<EndField | 'state' | 'array' | 'att
   const text = formatExit(task);
   if (text !== undefined) return text;
   if (task.state === 'TASK_KILLED' && task.attempts === 0) return 'before it was started';
-  return task.message ?? task.reason ?? '';
+  return task.message ?? (task.reason === 'REASON_TASK_KILLED' ? 'on request' : task.reason) ?? '';
 }
 
 /** `the host was rebooted while the task was running (loss 2 of 5)` */
