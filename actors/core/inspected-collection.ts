@@ -18,6 +18,7 @@ export interface GroupOptions<One> {
   describe(item: One): {
     readonly id: string;
     readonly label?: string;
+    readonly isUnlisted?: boolean;
     readonly snapshot: AnyMachineSnapshot;
     readonly sinceMs: number;
   };
@@ -64,7 +65,15 @@ export class InspectedCollection<One> {
 
   private toInspected(item: One): InspectedActor {
     const { kind, machine, describe } = this.options;
-    const { id, label, snapshot, sinceMs } = describe(item);
-    return { kind, id, label, machine, snapshot: () => snapshot, sinceMs: () => sinceMs };
+    const { id, label, isUnlisted, snapshot, sinceMs } = describe(item);
+    return {
+      kind,
+      id,
+      label,
+      isUnlisted,
+      machine,
+      snapshot: () => snapshot,
+      sinceMs: () => sinceMs,
+    };
   }
 }

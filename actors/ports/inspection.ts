@@ -25,6 +25,8 @@ export interface InspectedActor {
   readonly id: string;
   /** The name that the inspector shows. Defaults to the id. */
   readonly label?: string | undefined;
+  /** Only a lease on this very actor covers it, because there may be millions like it. */
+  readonly isUnlisted?: boolean | undefined;
   /** The inspector draws this machine's definition. */
   readonly machine: AnyStateMachine;
   snapshot(): AnyMachineSnapshot;

@@ -37,8 +37,9 @@ export class InspectionFormatter {
           'is',
           `${this.state(state)}  (${event.dropped} events were lost before)`,
         );
-      // Skip actors that ended before the inspection began, and repeated announcements.
-      if (isOver || before === state) return undefined;
+      // Skip repeated announcements, and actors that ended before the inspection began. A run that
+      // has ended is announced only if it was asked for.
+      if ((isOver && !sessionId.startsWith('run.')) || before === state) return undefined;
       const lasted = Number(event.createdAt) - snapshot.since;
       const since = lasted < 1000 ? '' : `  for ${formatDuration(lasted)}`;
       return this.format(event, 'is', `${this.state(state)}${since}`);

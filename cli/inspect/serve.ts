@@ -2,6 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import type { CreateSource } from '#runtime/inspection/listener.ts';
 import { openHttpTls } from '#runtime/net/http/tls-identity.ts';
 import { version } from '#runtime/process/version.ts';
 import { serveInspection } from '#web/server/inspector-server.ts';
@@ -12,20 +13,32 @@ export interface ServeOptions {
   readonly host: string;
   readonly port: number;
   readonly open: boolean;
+  readonly createSource?: CreateSource | undefined;
+  /** The session id of the chart that the page opens with. */
+  readonly opened?: string | undefined;
 }
 
 export async function serveInspector(context: Context, options: ServeOptions): Promise<number> {
   const { ports, cluster } = context.connection;
-  const { host, port } = options;
+  const { host, port, createSource, opened } = options;
   const tls = await openTls(context, host);
-  const server = await serveInspection({ ...ports, cluster, version, host, port, tls });
-  context.print(`${server.url}\n`);
+  const server = await serveInspection({
+    ...ports,
+    cluster,
+    version,
+    host,
+    port,
+    tls,
+    createSource,
+  });
+  const url = opened === undefined ? server.url : `${server.url}#open=${opened}`;
+  context.print(`${url}\n`);
   context.report(`Serving the statecharts of "${cluster}". Press Ctrl-C to stop.`);
   if (tls)
     context.report(
       `From other hosts, use https://. The certificate's SHA-256 is ${tls.identity.fingerprint}.`,
     );
-  if (options.open) openBrowser(server.url, (reason) => context.report(`mesozoo: ${reason}`));
+  if (options.open) openBrowser(url, (reason) => context.report(`mesozoo: ${reason}`));
   const signal = await waitForInterrupt(context);
   tls?.close();
   await server.close();

@@ -3,7 +3,11 @@ import { once } from 'node:events';
 import { WebSocket } from 'ws';
 import type { InspectionTarget } from '#protocol/cluster/inspection-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import { InspectionListener } from '#runtime/inspection/listener.ts';
+import {
+  type CreateSource,
+  InspectionListener,
+  type SourceHandlers,
+} from '#runtime/inspection/listener.ts';
 import { Feed } from '#web/server/inspector/feed.ts';
 import { StatelyFilter, toStatelyLeases } from '#web/server/inspector/stately.ts';
 import { type Context, waitForInterrupt } from '../core/context.ts';
@@ -17,21 +21,22 @@ export async function sendToStately(
   context: Context,
   url: string,
   selected: readonly InspectionTarget[],
+  createSource?: CreateSource,
 ): Promise<number> {
   const { ports, cluster } = context.connection;
   const socket = await open(url);
   const feed = new Feed(socket, 'single');
   const filter = new StatelyFilter(selected);
-  const listener = new InspectionListener({
-    ...ports,
-    cluster,
+  const handlers: SourceHandlers = {
     onEvent: (event) => {
       if (filter.accepts(event)) feed.add(JSON.stringify(event));
     },
     onErrorChange: (message) => {
       if (message !== undefined) context.report(`mesozoo: ${sanitize(message)}`);
     },
-  });
+  };
+  const listener =
+    createSource?.(handlers) ?? new InspectionListener({ ...ports, cluster, ...handlers });
   listener.watch(toStatelyLeases(selected));
   context.report(`Sending the events of "${cluster}" to ${url}. Press Ctrl-C to stop.`);
   const closed = once(socket, 'close').then(() => undefined);

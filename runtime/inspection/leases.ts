@@ -3,6 +3,7 @@
  * renewed.
  */
 import type { Clock, Timer } from '#actors/ports/actor.ts';
+import type { InspectedActor } from '#actors/ports/inspection.ts';
 import type { InspectionDetail, InspectStart } from '#protocol/cluster/inspection-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -12,6 +13,8 @@ export interface Target {
   readonly kind?: string | undefined;
   readonly id?: string | undefined;
 }
+
+type LeasedActor = Pick<InspectedActor, 'kind' | 'id' | 'isUnlisted'>;
 
 interface Lease {
   readonly target: Target;
@@ -66,7 +69,8 @@ export class LeaseTable {
     return true;
   }
 
-  getDetail(kind: string, id: string): InspectionDetail | undefined {
+  getDetail({ kind, id, isUnlisted }: LeasedActor): InspectionDetail | undefined {
+    if (isUnlisted) return this.actors.size === 0 ? undefined : this.actors.get(`${kind}.${id}`);
     const { everything } = this;
     if (everything === 'full' || this.leases.size === 0) return everything;
     const kindDetail = this.kinds.get(kind);

@@ -60,6 +60,12 @@ export interface ListenerOptions {
   onErrorChange(message: string | undefined): void;
 }
 
+export type SourceHandlers = Pick<ListenerOptions, 'onEvent' | 'onErrorChange'>;
+
+/** What delivers inspection events: this listener, or a watcher of the runs of a workflow. */
+export type InspectionSource = Pick<InspectionListener, 'watch' | 'resync' | 'end'>;
+export type CreateSource = (handlers: SourceHandlers) => InspectionSource;
+
 interface ProcessState {
   missed: number;
   /** Undefined until the first reply or event that carries it. */

@@ -238,6 +238,26 @@ describe('a very large group', () => {
     expect(pages.indexOf(0)).toBeLessThan(60);
   });
 
+  it('sends an unlisted actor only for a lease that names it', () => {
+    const world = new World();
+    const call = { ...doorAt('7', 'open'), isUnlisted: true };
+    const group = { kind: 'task', size: 1, all: () => [call], find: () => call };
+    const entered = world.inspection.registerGroup(group);
+    world.requestLease({ detail: 'list' });
+    world.requestLease({ kind: 'task' });
+    entered.changed(call, { type: 'OPENED' });
+    world.clock.advance(100);
+    expect(world.takeSummaries()).toEqual([]);
+    world.requestLease({ kind: 'task', id: '7', detail: 'list' });
+    world.clock.advance(100);
+    entered.changed(call, { type: 'OPENED' });
+    world.clock.advance(100);
+    expect(world.takeSummaries()).toEqual([
+      'actor task.7 {"open":"ajar"}',
+      'snapshot task.7 {"open":"ajar"}',
+    ]);
+  });
+
   it('sends an actor immediately and once if it changes before its page or is requested by id', () => {
     const world = new World();
     const entered = world.inspection.registerGroup(groupOf(1000));

@@ -75,7 +75,7 @@ export class ProcessInspection implements Inspection {
     this.initialSnapshots = new InitialSnapshotSender({
       clock,
       list: (target) => this.list(target),
-      getDetail: ({ kind, id }) => this.leases.getDetail(kind, id),
+      getDetail: (actor) => this.leases.getDetail(actor),
       send: (actor, detail, dropped) =>
         this.outbox.push({ what: 'begun', capture: this.capture(actor), detail, dropped }),
       isOutboxEmpty: () => this.outbox.size === 0,
@@ -118,7 +118,7 @@ export class ProcessInspection implements Inspection {
       added: (actor) => this.sendInitialSnapshot(actor),
       changed: (actor, event) => this.sendTransition(actor, event),
       removed: (actor) => {
-        if (this.leases.getDetail(actor.kind, actor.id) !== undefined)
+        if (this.leases.getDetail(actor) !== undefined)
           this.outbox.push({ what: 'gone', capture: this.capture(actor) });
       },
       unregister: () => this.groups.delete(group),
@@ -155,7 +155,7 @@ export class ProcessInspection implements Inspection {
 
   private watchIfLeased(entry: Entry): void {
     const { actor } = entry;
-    const leased = this.leases.getDetail(actor.kind, actor.id) !== undefined;
+    const leased = this.leases.getDetail(actor) !== undefined;
     if (leased === (entry.unwatch !== undefined)) return;
     entry.unwatch?.();
     entry.unwatch = leased
@@ -166,14 +166,14 @@ export class ProcessInspection implements Inspection {
   }
 
   private sendInitialSnapshot(actor: InspectedActor): void {
-    const detail = this.leases.getDetail(actor.kind, actor.id);
+    const detail = this.leases.getDetail(actor);
     if (detail === undefined) return;
     this.initialSnapshots.markSent(actor);
     this.outbox.push({ what: 'begun', capture: this.capture(actor), detail });
   }
 
   private sendTransition(actor: InspectedActor, event: EventObject): void {
-    const detail = this.leases.getDetail(actor.kind, actor.id);
+    const detail = this.leases.getDetail(actor);
     if (detail === undefined) return;
     this.initialSnapshots.sendIfPending(actor, detail);
     this.outbox.push({ what: 'changed', capture: this.capture(actor), event, detail });

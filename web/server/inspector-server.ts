@@ -14,7 +14,6 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { WebSocketServer } from 'ws';
-import type { Clock, Random, Transport } from '../../actors/ports/actor.ts';
 import { isLoopback } from '../../actors/shared/http/server.ts';
 import { MesozooError } from '../../protocol/core/errors.ts';
 import { validateHostAndOrigin } from '../../runtime/net/http/guard.ts';
@@ -22,15 +21,10 @@ import type { HttpTls } from '../../runtime/net/http/tls-port.ts';
 import { acceptTls } from '../../runtime/net/http/tls-port.ts';
 import { findPeerUid, getTcpEnds } from '../../runtime/net/tcp-ends.ts';
 import { buildHeaders, readStaticFile, type ServedFile } from './files.ts';
-import { EventHub } from './inspector/event-hub.ts';
+import { EventHub, type EventHubOptions } from './inspector/event-hub.ts';
 import { rejectUpgrade } from './reject-upgrade.ts';
 
-export interface InspectionServerOptions {
-  readonly transport: Transport;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly cluster: string;
-  readonly version: string;
+export interface InspectionServerOptions extends EventHubOptions {
   readonly host: string;
   /** 0 selects a free port. */
   readonly port: number;

@@ -11,12 +11,14 @@ import {
 } from '#protocol/cluster/inspection-api.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { didYouMean } from '#protocol/core/suggest.ts';
+import type { CreateSource } from '#runtime/inspection/listener.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { parseInteger } from '../../core/arguments.ts';
 import { addClusterOptions } from '../../core/options.ts';
 import { isOperator } from '../../core/permissions.ts';
 import { type CommandDeps, runWithCluster } from '../../core/run-command.ts';
 import { printEvents } from '../../inspect/print.ts';
+import { RUNS_WATCHED_MAX, RunWatcher } from '../../inspect/run-watcher.ts';
 import { serveInspector } from '../../inspect/serve.ts';
 import { sendToStately } from '../../inspect/stately.ts';
 import { findTask } from '../../tasks/lookup.ts';
@@ -29,6 +31,17 @@ interface InspectOptions {
   readonly open?: true;
   readonly stately?: string;
 }
+
+/** `run.12`, or `workflow.order`. */
+interface RunTarget {
+  readonly kind: 'run' | 'workflow';
+  readonly id: string;
+}
+
+const runTargetExamples = {
+  run: 'run.12, with the number of its task',
+  workflow: 'workflow.order',
+};
 
 export function addInspect(program: Command, deps: CommandDeps): void {
   const command = program
@@ -50,31 +63,64 @@ export function addInspect(program: Command, deps: CommandDeps): void {
       'after',
       `
 Kinds: ${actorKinds.join(', ')}\nThe frequent events of quiescence are printed only if you name that kind.
+run.NUMBER shows a run of a workflow, and workflow.NAME its newest ${RUNS_WATCHED_MAX} runs. These need no operator.
 
 Examples:
   mesozoo inspect
   mesozoo inspect coordinator
   mesozoo inspect master.master-1 --json
+  mesozoo inspect workflow.order
   mesozoo inspect --serve --open
   mesozoo inspect --stately ws://localhost:8080`,
     );
-  addClusterOptions(command).action(async (actor: InspectionTarget | undefined) => {
+  addClusterOptions(command).action(async (actor: InspectionTarget | RunTarget | undefined) => {
     const options = command.opts<InspectOptions>();
     const url = options.stately === undefined ? undefined : parseReceiverUrl(options.stately);
     await runWithCluster(deps, command, async (context) => {
-      if (!(await isOperator(context.connection)))
-        throw new MesozooError(
-          'NOT_ALLOWED',
-          'permission denied: only operators can inspect actors',
-        );
-      const selected = await resolveTaskNumber(context.connection, actor);
+      const { selected, createSource, opened } = isRunTarget(actor)
+        ? await selectRuns(context.connection, actor)
+        : await selectActors(context.connection, actor);
       if (url !== undefined)
-        return sendToStately(context, url, selected === undefined ? [] : [selected]);
-      if (options.serve)
-        return serveInspector(context, { ...options, open: options.open === true });
-      return printEvents(context, selected, options.full === true || selected?.id !== undefined);
+        return sendToStately(context, url, selected === undefined ? [] : [selected], createSource);
+      const open = options.open === true;
+      if (options.serve) return serveInspector(context, { ...options, open, createSource, opened });
+      const isFull = options.full === true || selected?.id !== undefined;
+      return printEvents(context, selected, isFull, createSource);
     });
   });
+}
+
+interface Selection {
+  readonly selected?: InspectionTarget | undefined;
+  readonly createSource?: CreateSource;
+  readonly opened?: string | undefined;
+}
+
+function isRunTarget(actor: InspectionTarget | RunTarget | undefined): actor is RunTarget {
+  return actor?.kind === 'run' || actor?.kind === 'workflow';
+}
+
+async function selectActors(
+  connection: Connection,
+  actor: InspectionTarget | undefined,
+): Promise<Selection> {
+  if (!(await isOperator(connection)))
+    throw new MesozooError('NOT_ALLOWED', 'permission denied: only operators can inspect actors');
+  return { selected: await resolveTaskNumber(connection, actor) };
+}
+
+/** Throws if there is no such run or workflow. */
+async function selectRuns(
+  { call, ports }: Connection,
+  { kind, id }: RunTarget,
+): Promise<Selection> {
+  const run = kind === 'run' ? await call('workflow.get', { taskId: id }) : undefined;
+  const { workflow } = await call('workflow.describe', { workflow: run?.workflow ?? id });
+  const selection = { workflow, taskId: run?.taskId };
+  return {
+    createSource: (handlers) => new RunWatcher({ call, clock: ports.clock }, selection, handlers),
+    opened: run && `run.${run.number}`,
+  };
 }
 
 /** Turns `task.12` into `task.<id>`, because actors are published under their full ids. */
@@ -86,10 +132,15 @@ async function resolveTaskNumber(
   return { ...actor, id: (await findTask(connection, actor.id!)).taskId };
 }
 
-function parseActor(text: string): InspectionTarget {
+function parseActor(text: string): InspectionTarget | RunTarget {
   const selected = parseInspectionTarget(text);
   if (selected !== undefined) return selected;
   const kind = text.split('.', 1)[0]!;
+  if (kind === 'run' || kind === 'workflow') {
+    const id = text.slice(kind.length + 1);
+    if (id !== '') return { kind, id };
+    throw new InvalidArgumentError(`Expected, for example, ${runTargetExamples[kind]}.`);
+  }
   if (actorKinds.some((each) => each === kind))
     throw new InvalidArgumentError(`Expected an id after the dot, for example ${kind}.1.`);
   throw new InvalidArgumentError(

@@ -13,7 +13,12 @@ import {
   parseInspectionTarget,
 } from '../../../protocol/cluster/inspection-api.ts';
 import { limits } from '../../../protocol/core/limits.ts';
-import { InspectionListener } from '../../../runtime/inspection/listener.ts';
+import {
+  type CreateSource,
+  InspectionListener,
+  type InspectionSource,
+  type SourceHandlers,
+} from '../../../runtime/inspection/listener.ts';
 import { rejectedCode, type Warning, watchedMax } from '../../model/inspector-protocol.ts';
 import { listDefinitions } from './definitions.ts';
 import { Feed } from './feed.ts';
@@ -26,6 +31,8 @@ export interface EventHubOptions {
   readonly random: Random;
   readonly cluster: string;
   readonly version: string;
+  /** Replaces the cluster's own actors. */
+  readonly createSource?: CreateSource | undefined;
 }
 
 /** The total for all clients: half of the leases that a process grants. */
@@ -53,7 +60,7 @@ interface Client {
 
 export class EventHub {
   private readonly options: EventHubOptions;
-  private readonly inspection: InspectionListener;
+  private readonly inspection: InspectionSource;
   private readonly replayBuffer = new ReplayBuffer();
   private readonly serverBuffer = new ReplayBuffer(serverReplayLimits);
   private readonly clients = new Set<Client>();
@@ -63,20 +70,25 @@ export class EventHub {
   /** `earlier` has events that were recorded before this hub existed. */
   constructor(options: EventHubOptions, earlier?: ReplayBuffer) {
     this.options = options;
-    this.inspection = new InspectionListener({
-      ...options,
+    const handlers: SourceHandlers = {
       onEvent: (event) => this.handleEvent(event),
       onErrorChange: (message) => this.handleWarning(message),
-    });
+    };
+    this.inspection = options.createSource?.(handlers) ?? this.listen(handlers, earlier);
+    this.watchAll();
+    this.heartbeat = options.clock.after(HEARTBEAT_MS, () => this.pingClients());
+  }
+
+  private listen(handlers: SourceHandlers, earlier: ReplayBuffer | undefined): InspectionListener {
+    const listener = new InspectionListener({ ...this.options, ...handlers });
     const lastEvents = new Map<string, InspectionEvent>();
     for (const text of earlier?.texts() ?? []) {
       const { event } = JSON.parse(text) as { event: InspectionEvent };
       this.serverBuffer.add(event, text);
       lastEvents.set(event.sessionId, event);
     }
-    for (const event of lastEvents.values()) this.inspection.adopt(event);
-    this.watchAll();
-    this.heartbeat = options.clock.after(HEARTBEAT_MS, () => this.pingClients());
+    for (const event of lastEvents.values()) listener.adopt(event);
+    return listener;
   }
 
   addInspector(socket: WebSocket): void {

@@ -9,6 +9,9 @@ import type {
   InspectStartInput,
 } from '../../../protocol/cluster/inspection-api.ts';
 
+/** Runs are published only for a command that has named them. */
+const RUN_PREFIX = 'run.';
+
 /**
  * The default selection. Tasks and attempts can number thousands, so they must be requested
  * explicitly.
@@ -46,6 +49,7 @@ export class StatelyFilter {
   }
 
   private isSelected(sessionId: string): boolean {
+    if (sessionId.startsWith(RUN_PREFIX)) return true;
     return this.targets.some(({ kind, id }) =>
       id === undefined ? sessionId.startsWith(`${kind}.`) : sessionId === `${kind}.${id}`,
     );

@@ -123,6 +123,7 @@ export class TaskLifecycle implements TaskTransitions {
       describe: ({ id, order, request, chart, history, submittedAtMs }) => ({
         id,
         label: `${formatTaskNumber({ taskId: id, number: order })} ${request.name}`,
+        isUnlisted: request.function !== undefined,
         snapshot: chart.snapshot,
         sinceMs: history.at(-1)?.atMs ?? submittedAtMs,
       }),
