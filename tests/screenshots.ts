@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import type { Browser, Page } from 'puppeteer-core';
+import { connect } from '#cli/client.ts';
 import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import { openClusterPage } from '#web/testing/cluster-page.ts';
 import { longMasterSessionEnv, requestJson, startCluster } from './cluster/harness.ts';
@@ -137,6 +138,30 @@ async function captureCanary(browser: Browser, url: string, client: NatsConnecti
   await close();
 }
 
+/** Shows the runs of examples/approval. */
+async function captureWorkflow(browser: Browser, url: string, plain: NatsConnection) {
+  const client = await connect({ nats: cluster.natsUrl });
+  const { id: source } = await client.upload(join(import.meta.dirname, '../examples/approval'));
+  const service = { name: 'orders', source, functions: ['steps.ts', 'order.ts'] };
+  await request(plain, 'service.apply', { ...service, resources: { cpus: 0.1, mem: 256 } });
+  await client.close();
+  const { page, see, press, close } = await openClusterPage(browser, `${url}#/workflows`, {
+    width: WIDTH,
+    height: 760,
+  });
+  await press('order');
+  for (let id = 1041; id <= 1052; id++) {
+    const input = { item: 'lamp', amount: 250 };
+    await request(plain, 'workflow.start', { workflow: 'order', id: String(id), input });
+  }
+  await see('12 in awaiting');
+  await page.waitForSelector('[data-settled="true"] .run-count');
+  await page.waitForFunction(`!document.querySelector('.runs').innerText.match(/reserving|–/)`);
+  await page.mouse.move(0, 0);
+  await saveImage(page, 'workflow');
+  await close();
+}
+
 mkdirSync(IMAGE_DIRECTORY, { recursive: true });
 const cluster = await startCluster({
   http: true,
@@ -159,6 +184,7 @@ try {
     await captureStatechart(browser, url);
     await captureTasks(browser, url);
     await captureCanary(browser, url, client);
+    await captureWorkflow(browser, url, client);
     await captureQuorum(browser, url);
   } finally {
     await browser.close();

@@ -31,9 +31,11 @@ export function inferTransitions(graph: ChartGraph, step: StepTaken): readonly C
     )
     .sort((one, other) => depth(other.source) - depth(one.source));
   const moved = !sameSets(before, after);
+  // Without this, eventless transitions that form cycles would take exponential time.
+  const tried = new Set<ChartTransition>();
   for (const candidate of candidates) {
     if (step.event === undefined && candidate.targets.length === 0) continue;
-    const rest = follow(graph, candidate, before, after, moved, 0);
+    const rest = follow(graph, candidate, before, after, moved, 0, tried);
     if (rest !== undefined) return rest;
   }
   return [];
@@ -46,10 +48,16 @@ function follow(
   after: ReadonlySet<string>,
   moved: boolean,
   count: number,
+  tried: Set<ChartTransition>,
 ): readonly ChartTransition[] | undefined {
   const { targets } = transition;
   if (targets.length === 0) return moved ? undefined : [transition];
-  const arrived = targets.every((target) => after.has(target));
+  // A history state is never active itself, but restores a state of its parent.
+  const isReached = (target: string) =>
+    after.has(
+      graph.nodes.get(target)?.kind === 'history' ? target.replace(/\.[^.]*$/, '') : target,
+    );
+  const arrived = targets.every(isReached);
   // A transition to a state that was already active explains the step only if that state's
   // substates changed.
   const explains =
@@ -59,7 +67,9 @@ function follow(
   if (count >= eventlessMax) return undefined;
   for (const next of graph.transitions) {
     if (next.eventType !== '' || !targets.some((target) => isWithin(target, next.source))) continue;
-    const rest = follow(graph, next, before, after, moved, count + 1);
+    if (tried.has(next)) continue;
+    tried.add(next);
+    const rest = follow(graph, next, before, after, moved, count + 1, tried);
     if (rest !== undefined) return [transition, ...rest];
   }
   return undefined;

@@ -21,6 +21,8 @@ export interface Layouts {
   readonly isAll: boolean;
 }
 
+const TRANSITIONS_MAX = 1000;
+
 /** Yields the top-down variants first, then all four. */
 export async function* layOut(
   definition: string,
@@ -28,6 +30,8 @@ export async function* layOut(
   measure: MeasureText,
 ): AsyncGenerator<Layouts> {
   const graph = buildGraph(readMachine(definition));
+  if (graph.transitions.length > TRANSITIONS_MAX)
+    throw new Error(`it has more than ${TRANSITIONS_MAX} transitions`);
   const withoutDetail = stripDetails(graph);
   const one = async (drawn: ChartGraph, direction: Direction) => {
     const laidOut = await elk

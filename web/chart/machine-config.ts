@@ -51,7 +51,10 @@ interface StateNode {
   readonly parent: StateNode | undefined;
 }
 
-/** Throws an error for display if the configuration is invalid. */
+/** A larger chart is illegible, and its layout takes minutes. */
+const STATES_MAX = 500;
+
+/** Throws an error for display if the configuration is invalid, or too large. */
 export function readMachine(json: string): StateDefinition {
   const config = JSON.parse(json) as StateConfig | null;
   if (typeof config !== 'object' || config === null || !(config.states || config.on))
@@ -59,7 +62,7 @@ export function readMachine(json: string): StateDefinition {
   const key = config.id ?? '(machine)';
   const root: StateNode = { config, key, id: key, path: '', parent: undefined };
   const pathsById = new Map<string, string>();
-  collectIds(root, pathsById);
+  collectIds(root, pathsById, { states: 0 });
   return readState(root, pathsById);
 }
 
@@ -80,7 +83,7 @@ function readState(node: StateNode, pathsById: ReadonlyMap<string, string>): Sta
     entry: names(config.entry),
     exit: names(config.exit),
     invokes: toArray(config.invoke).map((invoked) => readName(invoked.src ?? invoked.id ?? null)),
-    tags: toArray(config.tags),
+    tags: toArray(config.tags).map(String),
   };
 }
 
@@ -108,11 +111,13 @@ function readTransitions(
     ...readOptional(`xstate.done.state.${id}`, config.onDone),
     ...toArray(config.invoke).flatMap((invoked, index) => {
       const actor = invoked.id ?? `${index}.${id}`;
+      // XState's default id means nothing to a reader.
+      const name = invoked.id ?? readName(invoked.src ?? null);
       return [
         ...readOptional(`xstate.done.actor.${actor}`, invoked.onDone),
         ...readOptional(`xstate.error.actor.${actor}`, invoked.onError),
         ...readOptional(`xstate.snapshot.${actor}`, invoked.onSnapshot),
-      ];
+      ].map((each) => ({ ...each, event: each.event.replace(actor, () => name) }));
     }),
     ...Object.entries(config.after ?? {}).flatMap(([delay, transitions]) =>
       readOptional(`xstate.after.${delay}.${id}`, transitions),
@@ -162,9 +167,10 @@ function resolveId(id: string, pathsById: ReadonlyMap<string, string>): string |
   return above === undefined ? undefined : join(above, id.slice(dot + 1));
 }
 
-function collectIds(node: StateNode, into: Map<string, string>): void {
+function collectIds(node: StateNode, into: Map<string, string>, count: { states: number }): void {
+  if (count.states++ > STATES_MAX) throw new Error(`it has more than ${STATES_MAX} states`);
   into.set(node.id, node.path);
-  for (const child of getChildren(node)) collectIds(child, into);
+  for (const child of getChildren(node)) collectIds(child, into, count);
 }
 
 function getChildren(node: StateNode): readonly StateNode[] {

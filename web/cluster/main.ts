@@ -5,6 +5,7 @@
 import { render } from 'preact';
 import { html } from '../ui/html.ts';
 import { applyTheme } from '../ui/theme.ts';
+import { pollSearchTerms } from './api/calls.ts';
 import { connect } from './api/connection.ts';
 import { consumeLoginFromUrl } from './api/credentials.ts';
 import { pollLeader } from './api/permissions.ts';
@@ -21,6 +22,7 @@ trackRoute();
 connect();
 pollLeader();
 pollQuorum();
+pollSearchTerms();
 startClock();
 listenToKeys();
 render(html`<${App} />`, document.getElementById('page')!);

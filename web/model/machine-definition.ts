@@ -38,8 +38,21 @@ export function formatEventType(eventType: string): string {
   if (eventType === '') return 'always';
   if (eventType === '*') return 'any event';
   const delay = /^xstate\.after\.([^.]+)\./.exec(eventType)?.[1];
-  if (delay !== undefined) return /^\d+$/.test(delay) ? `after ${delay} ms` : `after ${delay}`;
+  if (delay !== undefined) return `after ${formatDelay(delay)}`;
   const end = /^xstate\.(done|error|snapshot)\.(state|actor)\.(.+)$/.exec(eventType);
   if (end !== null) return end[2] === 'state' ? end[1]! : `${end[1]}: ${end[3]}`;
   return eventType;
+}
+
+const delayUnits = { d: 86_400_000, h: 3_600_000, min: 60_000 };
+
+/** Formats the key of an `after` exactly: a name, or milliseconds in the largest unit that divides them. */
+export function formatDelay(delay: string): string {
+  if (!/^\d+$/.test(delay)) return delay;
+  const ms = Number(delay);
+  const [unit, size] = Object.entries(delayUnits).find(([, size]) => ms > 0 && ms % size === 0) ?? [
+    'ms',
+    1,
+  ];
+  return `${ms / size} ${unit}`;
 }

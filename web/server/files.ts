@@ -22,11 +22,12 @@ const types: Readonly<Record<string, string>> = {
 
 const readWebFile = (path: string) => readFile(join(webDirectory, path));
 
-/** Concatenates the design tokens and the stylesheets of a directory, in name order. */
+/** Concatenates the shared stylesheets, and those of a directory in name order. */
 async function readStyles(directory: string): Promise<Buffer> {
   const names = (await readdir(join(webDirectory, directory))).sort();
   const paths = names.filter((name) => name.endsWith('.css')).map((name) => join(directory, name));
-  return Buffer.concat(await Promise.all(['ui/tokens.css', ...paths].map(readWebFile)));
+  const shared = ['ui/tokens.css', 'ui/chart.css'];
+  return Buffer.concat(await Promise.all([...shared, ...paths].map(readWebFile)));
 }
 
 /** All that is served, by path. */

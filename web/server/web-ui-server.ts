@@ -170,7 +170,11 @@ export class WebUiServer {
    * the page.
    */
   private warmSearchIndex(): void {
-    this.firstSearch ??= this.requests.call('task.search', { limit: 0 }, RECHECK_MS);
+    this.firstSearch ??= this.requests.call(
+      'task.search',
+      { search: 'kind:command', limit: 0 },
+      RECHECK_MS,
+    );
   }
 
   /**

@@ -56,7 +56,7 @@ export async function openClusterPage(
     },
     async press(label) {
       const find = `[...document.querySelectorAll('a, button')].find((each) =>
-        each.innerText.replace(/\\s+/g, ' ').trim() === ${JSON.stringify(label)} && each.ariaDisabled !== 'true')`;
+        each.innerText?.replace(/\\s+/g, ' ').trim() === ${JSON.stringify(label)} && each.ariaDisabled !== 'true')`;
       const found = await page.waitForFunction(find, waiting).catch(missing(label));
       await (found.asElement() as ElementHandle).click();
     },

@@ -1,10 +1,12 @@
 /** The Overview's entries for the leader's problems. Each links to its evidence. */
 
+import { parseQualifiedName, qualifyName } from '../../../protocol/auth/owned-names.ts';
 import type { Overview } from '../../../protocol/cluster/overview-api.ts';
 import { groupByCause, type Problem } from '../../../protocol/cluster/problems.ts';
 import { formatDuration } from '../../../protocol/core/format.ts';
 import type { SearchReply, TaskRow } from '../../../protocol/tasks/task-search.ts';
 import { replaceIds } from '../../../protocol/tasks/text/abbreviate.ts';
+import { session } from '../api/connection.ts';
 import { buildHref } from '../navigation/route.ts';
 import { toSentence } from '../tasks/explanation.ts';
 
@@ -38,6 +40,12 @@ export function getProblemAlerts({ problems }: Overview, nowMs: number): readonl
 
 function findAction({ code, object, tasks = [], agentId }: Problem): Alert['action'] {
   const [kind, name = '', ownName = ''] = object.split('/');
+  if (kind === 'workflow') {
+    // The workflow is named as the owner of the runs would write it.
+    const named = parseQualifiedName(ownName, name);
+    const workflow = qualifyName(named.name, named.owner, session.value?.owner);
+    return ['View runs', buildHref('workflows', workflow, { status: 'stopped' })];
+  }
   if (kind === 'schedule' && tasks[0]) return ['View the run', buildHref('task', tasks[0])];
   if (tasks[0]) return ['View tasks', buildHref('tasks', '', { q: `id:${tasks.join()}` })];
   if (agentId) return ['View agent', buildHref('agents', agentId)];

@@ -1,6 +1,7 @@
 /** The Overview's entries for the tasks that have failed recently. Each links to just what it counts. */
 import type { SearchReply, TaskRow } from '../../../protocol/tasks/task-search.ts';
 import { formatTaskLabel } from '../../../protocol/tasks/text/task-label.ts';
+import { onlyCommands } from '../api/calls.ts';
 import { sendRequest } from '../api/connection.ts';
 import { pluralize } from '../components/format.ts';
 import { buildHref } from '../navigation/route.ts';
@@ -33,7 +34,7 @@ async function describeGroup(rows: readonly TaskRow[], lists: Map<string, string
   const { name, owner } = rows[0]!;
   const q = `${RECENT_FAILURES_QUERY} owner:${owner} name:${name}`;
   const open = rows.filter(({ array }) => array).map(({ taskId }) => taskId);
-  const request = { search: q, open, sort: 'ended', limit: 2, renew: true } as const;
+  const request = { search: onlyCommands(q), open, sort: 'ended', limit: 2, renew: true } as const;
   const reply = await sendRequest('task.search', { ...request, listId: lists.get(q) });
   lists.set(q, reply.listId);
   const { found } = reply;

@@ -6,6 +6,7 @@ import type { Amounts, RoleView } from '../../../protocol/cluster/role-api.ts';
 import type { SearchReply } from '../../../protocol/tasks/task-search.ts';
 import { html } from '../../ui/html.ts';
 import { AllocationColumns, AllocationLegend } from '../agents/allocation.ts';
+import { onlyCommands } from '../api/calls.ts';
 import { clusterNowMs, sendRequest } from '../api/connection.ts';
 import { type RequestState, usePolling, useRequest } from '../api/use-request.ts';
 import { Command } from '../components/command.ts';
@@ -38,9 +39,9 @@ const MY_TASKS_SHOWN = 6;
 export function OverviewPage(): VNode {
   const overview = useRequest('cluster.overview', {});
   const roles = useRoles();
-  const waiting = useSearch({ search: 'state:waiting', reverse: true, limit: 1 });
+  const waiting = useSearch({ search: onlyCommands('state:waiting'), reverse: true, limit: 1 });
   const failed = useSearch({
-    search: RECENT_FAILURES_QUERY,
+    search: onlyCommands(RECENT_FAILURES_QUERY),
     sort: 'ended',
     limit: 50,
     withoutServices: true,
@@ -126,7 +127,7 @@ function Alerts({ title, name, alerts, result }: AlertsProps): VNode {
 }
 
 function MyTasks(): VNode {
-  const result = useSearch({ search: 'owner:me', limit: MY_TASKS_SHOWN });
+  const result = useSearch({ search: onlyCommands('owner:me'), limit: MY_TASKS_SHOWN });
   const rows = getTaskRows(result.value);
   const all =
     rows.length > 0 &&

@@ -8,6 +8,7 @@ import type {
 } from '../../../protocol/cluster/role-api.ts';
 import { classes, html } from '../../ui/html.ts';
 import { asApiError } from '../api/api-error.ts';
+import { onlyCommands } from '../api/calls.ts';
 import { sendRequest } from '../api/connection.ts';
 import { type RequestState, usePolling } from '../api/use-request.ts';
 import {
@@ -64,7 +65,9 @@ export function useRoles(): RequestState<RolesState> {
   return usePolling('roles', async () => {
     const [{ policy, strict }, tasks] = await Promise.all([
       sendRequest('policy.get', {}),
-      sendRequest('task.search', { limit: 0, byRole: true }).catch(asApiError),
+      sendRequest('task.search', { search: onlyCommands(''), limit: 0, byRole: true }).catch(
+        asApiError,
+      ),
     ]);
     // The roles are worth showing even if the search fails. `Counts` then falls back to `waiting`.
     const counted = tasks instanceof Error ? [] : (tasks.waitingByRole ?? []);

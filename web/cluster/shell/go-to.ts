@@ -5,9 +5,11 @@ import { useState } from 'preact/hooks';
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import { formatTaskNumber } from '../../../protocol/tasks/text/task-label.ts';
 import { html } from '../../ui/html.ts';
+import { onlyCommands } from '../api/calls.ts';
 import { sendRequest } from '../api/connection.ts';
 import { type RequestState, usePolling, useRequest } from '../api/use-request.ts';
 import { buildHref, navigate } from '../navigation/route.ts';
+import { impliesCommands } from '../tasks/list/search-text.ts';
 import { findNamedArrays } from '../tasks/list/use-list.ts';
 import { formatTaskName } from '../tasks/states.ts';
 import { Dialog, dialog } from './dialogs.ts';
@@ -73,7 +75,8 @@ function useDestinations(text: string): readonly Destination[] {
   const findTasks = async () => {
     const open = await findNamedArrays(text);
     const limit = RESULTS_PER_KIND_MAX * (open.length > 0 ? 2 : 1);
-    const { rows } = await sendRequest('task.search', { search: text, open, limit });
+    const search = impliesCommands(text) ? onlyCommands(text) : text;
+    const { rows } = await sendRequest('task.search', { search, open, limit });
     // A name may contain the digits of a task's number, whose task must come first.
     const exact =
       /^\d+$/.test(text) && (await sendRequest('task.search', { search: `id:${text}` }));

@@ -18,12 +18,17 @@ const connectionLabels = {
   unauthenticated: 'Logged out',
 };
 
+const parentViews = new Map([
+  ['task', 'tasks'],
+  ['run', 'workflows'],
+]);
+
 export function TopBar(): VNode {
   const { view } = route.value;
   const { state } = connectionState.value;
   const current = state === 'unauthenticated' ? undefined : session.value;
   const tabs = listTabs();
-  const shown = tabs.find(({ name }) => name === (view === 'task' ? 'tasks' : view))?.name ?? '';
+  const shown = tabs.find(({ name }) => name === (parentViews.get(view) ?? view))?.name ?? '';
   const choose = ({ target }: Event) => navigate(buildHref((target as HTMLSelectElement).value));
   return html`<header class="top">
     <a class="brand" aria-label="mesozoo" href="#/overview"><img src="/web/icon.svg" alt="" width="20" height="20" /><span>mesozoo</span></a>

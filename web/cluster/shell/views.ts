@@ -15,6 +15,8 @@ import { Services } from '../services/services.ts';
 import { Tasks } from '../tasks/list/tasks.ts';
 import { Submit } from '../tasks/submit/submit.ts';
 import { Task } from '../tasks/task/task.ts';
+import { Run } from '../workflows/run.ts';
+import { Workflows } from '../workflows/workflows.ts';
 
 export interface ViewRow {
   readonly name: string;
@@ -27,6 +29,7 @@ export interface ViewRow {
 const tabs: readonly ViewRow[] = [
   { name: 'overview', title: 'Overview', View: OverviewPage },
   { name: 'tasks', title: 'Tasks', View: Tasks },
+  { name: 'workflows', title: 'Workflows', View: Workflows },
   { name: 'services', title: 'Services', View: Services },
   { name: 'schedules', title: 'Schedules', View: Schedules },
   { name: 'volumes', title: 'Volumes', View: Volumes },
@@ -42,6 +45,7 @@ const tabs: readonly ViewRow[] = [
 export const views: readonly ViewRow[] = [
   ...tabs,
   { name: 'task', title: 'Task', View: Task },
+  { name: 'run', title: 'Run', View: Run },
   { name: 'submit', title: 'Submit', View: Submit },
 ];
 

@@ -151,6 +151,16 @@ export function formatSubmitCommand(request: SubmitInput): {
   return { text: wrapCommand(['mesozoo submit', ...pieces]), omitted };
 }
 
+/** Formats a `mesozoo call` command, which takes its settings from the function. */
+export function formatCallCommand(request: SubmitInput): ReturnType<typeof formatSubmitCommand> {
+  const { function: called, input, name, queue, ...others } = request;
+  const words = input === undefined ? [called!] : [called!, JSON.stringify(input)];
+  // A negative number would be read as an option.
+  if (words[1]?.startsWith('-')) words.unshift('--');
+  const text = wrapCommand(['mesozoo call --detach', ...words.map(quoteShellWordIfNeeded)]);
+  return { text, omitted: Object.keys(others) };
+}
+
 export function formatDependency(
   dependency: NonNullable<SubmitInput['dependsOn']>[number],
 ): string {

@@ -1,16 +1,20 @@
 /** The panel of one open chart: the actor's name, its current state and the diagram. */
 
 import type { VNode } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { formatDuration } from '../../../protocol/core/format.ts';
+import { inferTransitions } from '../../chart/infer-transitions.ts';
 import { type Detail, pickLayout } from '../../chart/layout.ts';
 import * as store from '../../live/store.ts';
 import { formatActorName, getTone, isLeading } from '../../model/format.ts';
 import { isEnded, isGone, type Step } from '../../model/history.ts';
+import { getActivePaths } from '../../model/state-value.ts';
 import { classes, html } from '../../ui/html.ts';
 import { Icon } from '../../ui/icons.ts';
-import { Chart } from './chart.ts';
+import { memo } from '../../ui/memo.ts';
+import { Chart, type ChartProps } from './chart.ts';
 import { getLayout } from './layouts.ts';
+import { useTrail } from './trail.ts';
 import { useSize } from './viewport.ts';
 
 export function ChartPanel({ sessionId }: { sessionId: string }): VNode {
@@ -102,7 +106,7 @@ function PanelBody({ sessionId, step, known, definition }: PanelBodyProps): VNod
     if (layout?.state === 'failed')
       return html`<p class="panel-message">This chart cannot be drawn: ${layout.reason}</p>`;
     if (layout?.state === 'ready' && size !== undefined)
-      return html`<${Chart}
+      return html`<${StepChart}
         geometry=${pickLayout(layout.layouts, detail, size.width, size.height)}
         onDetail=${setDetail}
         size=${size}
@@ -118,6 +122,18 @@ function PanelBody({ sessionId, step, known, definition }: PanelBodyProps): VNod
   const isSettled = layout?.state === 'ready' && layout.layouts.isAll && size !== undefined;
   return html`<div class="panel-body" ref=${container} data-settled=${isSettled}>${body()}</div>`;
 }
+
+type StepChartProps = Omit<ChartProps, 'active' | 'last'> & { readonly step: Step | undefined };
+
+const StepChart = memo(({ step, ...props }: StepChartProps): VNode => {
+  const { graph } = props.geometry;
+  const active = useMemo(() => getActivePaths(step?.to), [step?.toText]);
+  const last = useMemo(
+    () => new Set(step === undefined ? [] : inferTransitions(graph, step).map(({ id }) => id)),
+    [graph, step],
+  );
+  return html`<${Chart} ...${props} active=${active} last=${last} trail=${useTrail(graph, step)} />`;
+});
 
 /**
  * Returns true once a condition has held for `ms`, so that brief loading states do not flash a

@@ -1,41 +1,38 @@
 /** Renders a statechart as SVG, highlighting the active states and the transitions just taken. */
 import type { VNode } from 'preact';
-import { useMemo, useRef } from 'preact/hooks';
+import { useRef } from 'preact/hooks';
 import type { Geometry, PlacedEdge, PlacedNode } from '../../chart/geometry.ts';
-import { inferTransitions } from '../../chart/infer-transitions.ts';
 import type { Detail } from '../../chart/layout.ts';
 import type { Size } from '../../chart/view.ts';
-import type { Step } from '../../model/history.ts';
-import { getActivePaths } from '../../model/state-value.ts';
-import { html } from '../../ui/html.ts';
+import { type Content, html } from '../../ui/html.ts';
 import { Icon } from '../../ui/icons.ts';
 import { memo } from '../../ui/memo.ts';
 import { EdgeLabel, EdgeLine, TakenLine } from './chart-edge.ts';
 import { ChartState } from './chart-node.ts';
-import { useTrail } from './trail.ts';
+import type { TransitionAnimation } from './trail.ts';
 import { useView } from './viewport.ts';
 
 export interface ChartProps {
   readonly geometry: Geometry;
   readonly size: Size;
-  readonly step: Step | undefined;
+  /** The paths of the highlighted states, the outer ones included. */
+  readonly active: ReadonlySet<string>;
+  /** The ids of the transitions that were taken last. */
+  readonly last: ReadonlySet<string>;
+  readonly trail?: readonly TransitionAnimation[];
+  /** Links that are drawn on top, in the chart's coordinates. */
+  readonly links?: Content;
   readonly label: string;
   readonly onDetail: (detail: Detail) => void;
 }
 
 const ZOOM_FACTOR = 1.3;
 
-export const Chart = memo(({ geometry, size, step, label, onDetail }: ChartProps): VNode => {
+export const Chart = memo((props: ChartProps): VNode => {
+  const { geometry, size, active, last, trail = [], links, label, onDetail } = props;
   const surface = useRef<SVGSVGElement>(null);
   const layer = useRef<SVGGElement>(null);
-  const active = useMemo(() => getActivePaths(step?.to), [step?.toText]);
   const view = useView(surface, layer, geometry, size, active);
-  const last = useMemo(
-    () =>
-      new Set(step === undefined ? [] : inferTransitions(geometry.graph, step).map(({ id }) => id)),
-    [geometry, step],
-  );
-  const trail = useTrail(geometry.graph, step);
   const isActive = ({ node }: PlacedNode) => active.has(node.path);
   const wasTaken = ({ edge }: PlacedEdge) => edge.transitions.some(({ id }) => last.has(id));
   const isContainer = ({ node }: PlacedNode) => node.children.length > 0;
@@ -47,7 +44,7 @@ export const Chart = memo(({ geometry, size, step, label, onDetail }: ChartProps
       class="chart"
       width=${size.width}
       height=${size.height}
-      role="img"
+      role=${links ? 'group' : 'img'}
       aria-label=${label}
       onDblClick=${() => view.fit()}
     >
@@ -70,6 +67,7 @@ export const Chart = memo(({ geometry, size, step, label, onDetail }: ChartProps
           (placed) =>
             html`<${EdgeLabel} key=${placed.edge.id} placed=${placed} last=${wasTaken(placed) ? last : undefined} />`,
         )}
+        ${links}
       </g>
     </svg>
     <div class="chart-tools">

@@ -5,7 +5,7 @@ import { inferTransitions } from '../../chart/infer-transitions.ts';
 import * as store from '../../live/store.ts';
 import { countUntil, type Step } from '../../model/history.ts';
 
-interface TransitionAnimation {
+export interface TransitionAnimation {
   readonly key: number;
   readonly delayMs: number;
   readonly transitions: ReadonlySet<string>;

@@ -77,7 +77,8 @@ export function useView(
       show(zoomView(state.view, Math.exp(-event.deltaY * (event.ctrlKey ? 0.01 : 0.0015)), x, y));
     };
     const down = (event: PointerEvent) => {
-      if (event.button !== 0) return;
+      // A captured pointer would take the click away from a link.
+      if (event.button !== 0 || (event.target as Element).closest('a')) return;
       element.setPointerCapture(event.pointerId);
       pointers.set(event.pointerId, locate(event));
       element.classList.add('is-dragged');

@@ -105,7 +105,7 @@ export const Row = memo((props: RowProps): VNode => {
     <span role="gridcell" class="status"><${TaskStatus} row=${row} /></span>
     <span role="gridcell" class="role">${row.role}</span>
     <span role="gridcell" class="owner">${row.owner}</span>
-    <span role="gridcell" class="resources">${formatResources({ cpus: 1, ...row.resources })}</span>
+    <span role="gridcell" class="resources">${row.function ? `call of ${row.function}` : formatResources({ cpus: 1, ...row.resources })}</span>
     <span role="gridcell" class="ended">${endedAtMs && html`<${Clock} atMs=${endedAtMs} />`}</span>
     <span role="gridcell" class="age"><${Since} atMs=${row.submittedAtMs} /></span>
   </div>`;

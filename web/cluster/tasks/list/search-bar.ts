@@ -3,12 +3,22 @@ import type { VNode } from 'preact';
 import { type StateGroup, stateGroups } from '../../../../protocol/tasks/task-groups.ts';
 import { type Content, html } from '../../../ui/html.ts';
 import type { ApiError } from '../../api/api-error.ts';
+import { onlyCommands } from '../../api/calls.ts';
 import { Command } from '../../components/command.ts';
 import { formatNumber, pluralize } from '../../components/format.ts';
 import { StatusIcon } from '../../components/status-icon.ts';
 import { buildHref, setQuery } from '../../navigation/route.ts';
 import { iconsByGroup } from '../states.ts';
-import { getStateGroups, hasTerm, toggleGroup, toggleTerm, toOlderQuery } from './search-text.ts';
+import {
+  getStateGroups,
+  hasTerm,
+  impliesCommands,
+  selectsCalls,
+  toggleCalls,
+  toggleGroup,
+  toggleTerm,
+  toOlderQuery,
+} from './search-text.ts';
 import type { ListPage } from './use-list.ts';
 
 const MINE = 'owner:me';
@@ -35,12 +45,13 @@ export function SearchBar({ text, page, error, renew, enterList }: SearchBarProp
     aria-pressed=${groups.includes(group)} onClick=${() => setQuery({ q: toggleGroup(text, group) })}>
     <${StatusIcon} kind=${iconsByGroup[group]} />${group} <small>${page && formatNumber(page.counts[group])}</small>
   </button>`;
-  const older = page?.omittedBeforeMs && toOlderQuery(text, Date.now() - page.omittedBeforeMs);
+  const omittedBeforeMs = Math.max(page?.omittedBeforeMs ?? 0, page?.callsOmittedBeforeMs ?? 0);
+  const older = omittedBeforeMs > 0 && toOlderQuery(text, Date.now() - omittedBeforeMs);
   const { newRows } = page?.changed ?? {};
   return html`<div class="task-search">
       <input class="field" type="search" aria-label="Search tasks" value=${text} onInput=${type} onKeyDown=${leave}
         spellcheck=${false} autocomplete="off" autocapitalize="off" aria-invalid=${isInvalid} aria-describedby="found"
-        placeholder="name  state:failed  role:team  owner:me  agent:agent-1  since:1h" />
+        placeholder="name  state:failed  role:team  owner:me  agent:agent-1  since:1h  function:resize  key:order-7  label:team=ml" />
       <kbd class="wide-only" aria-hidden="true">/</kbd>
     </div>
     <div class="task-states">
@@ -48,6 +59,8 @@ export function SearchBar({ text, page, error, renew, enterList }: SearchBarProp
         ${stateGroups.map(renderFilter)}
         <button type="button" aria-pressed=${hasTerm(text, MINE)}
           onClick=${() => setQuery({ q: toggleTerm(text, MINE) })}>mine</button>
+        <button type="button" aria-pressed=${selectsCalls(text)} title="The calls of functions and the runs of workflows, instead of the commands"
+          onClick=${() => setQuery({ q: toggleCalls(text) })}>calls</button>
       </div>
       <p id="found">
         ${
@@ -73,7 +86,7 @@ export function EmptyList({
     return html`<p class=${error ? 'empty' : 'empty loading'}>
       ${error ? `Cannot load tasks: ${error.message}` : 'Loading …'}
     </p>`;
-  if (page.search === '')
+  if (page.search === onlyCommands(''))
     return html`<div class="empty first-task">
       <p>No tasks yet. <a href=${buildHref('submit')}>Submit one</a>, or in a terminal:</p>
       <${Command} text="mesozoo submit -- echo hi" />
@@ -86,5 +99,6 @@ export function EmptyList({
         ${pluralize(without.found, 'match', 'matches')} without <code>${without.word}</code>.
       </a>`
     }
+    ${impliesCommands(text) && html` <a href=${buildHref('tasks', '', { q: toggleCalls(text) })}>Search the calls.</a>`}
   </p>`;
 }

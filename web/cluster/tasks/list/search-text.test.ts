@@ -2,6 +2,8 @@ import { expect, test } from 'vitest';
 import {
   dropIncompleteTerm,
   getStateGroups,
+  impliesCommands,
+  toggleCalls,
   toggleGroup,
   toggleTerm,
   toSelectionQueries,
@@ -39,4 +41,16 @@ test('a selection always narrows the search, and has each task once', () => {
   expect(toSelectionQueries('state:failed', rows)).toEqual(['state:failed id:a,b']);
   expect(toSelectionQueries('', { upTo: 9 })).toEqual(['id:1-9']);
   expect(toSelectionQueries('', new Map())).toEqual([]);
+});
+
+test.each([
+  ['', true, 'kind:call'],
+  ['train state:failed', true, 'train state:failed kind:call'],
+  ['kind:command train', false, 'train kind:call'],
+  ['function:resize owner:me', false, 'owner:me'],
+  ['key:order-7', false, 'key:order-7 kind:call'],
+  ['1042', false, '1042 kind:call'],
+])('"%s" implies commands: %s; with calls toggled it is "%s"', (text, isImplied, toggled) => {
+  expect(impliesCommands(text)).toBe(isImplied);
+  expect(toggleCalls(text)).toBe(toggled);
 });

@@ -10,6 +10,7 @@ import {
 import type { TaskRow } from '../../../../protocol/tasks/task-search.ts';
 
 const STATE_TERM = /^state:/i;
+const CALLS_TERM = /^((kind|function|key|label|id):|(call|key)-[\da-f-]{6,}$|\d+$)/i;
 
 const splitTerms = (text: string) => text.split(/\s+/).filter((term) => term !== '');
 
@@ -48,8 +49,29 @@ export function toggleTerm(text: string, term: string): string {
  */
 export function dropIncompleteTerm(text: string): string {
   return splitTerms(
-    text.replace(/(^|\s)(state|role|owner|agent|since|before|name|id):$/i, ''),
+    text.replace(
+      /(^|\s)(state|role|owner|agent|since|before|name|id|kind|function|key|label):$/i,
+      '',
+    ),
   ).join(' ');
+}
+
+/**
+ * Whether a search is about commands alone. It is unless it asks for calls, or for particular
+ * tasks, because there may be millions of calls.
+ */
+export function impliesCommands(text: string): boolean {
+  return !splitTerms(text).some((term) => CALLS_TERM.test(term));
+}
+
+/** Switches between the calls and the commands. */
+export function toggleCalls(text: string): string {
+  const others = splitTerms(text).filter((term) => !/^(kind|function):/i.test(term));
+  return (selectsCalls(text) ? others : [...others, 'kind:call']).join(' ');
+}
+
+export function selectsCalls(text: string): boolean {
+  return splitTerms(text).some((term) => /^(kind:call$|function:)/i.test(term));
 }
 
 /** Returns the search for the matches that ended at least `ageMs` ago. It may repeat a few later ones. */

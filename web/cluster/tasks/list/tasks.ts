@@ -7,6 +7,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { TaskRow } from '../../../../protocol/tasks/task-search.ts';
 import { html } from '../../../ui/html.ts';
 import { useVisibleRange } from '../../../ui/virtual-list.ts';
+import { onlyCommands } from '../../api/calls.ts';
 import { onUserChange } from '../../api/permissions.ts';
 import { useKeys } from '../../navigation/keys.ts';
 import { buildHref, navigate, route, setQuery } from '../../navigation/route.ts';
@@ -14,7 +15,7 @@ import { ApplicationHeader } from '../application.ts';
 import { BulkActions } from './bulk-actions.ts';
 import { getRowId, HeaderRow, Row, type RowHandlers, sorts } from './rows.ts';
 import { EmptyList, SearchBar } from './search-bar.ts';
-import { dropIncompleteTerm, hasTerm, toSelectionQueries } from './search-text.ts';
+import { dropIncompleteTerm, hasTerm, impliesCommands, toSelectionQueries } from './search-text.ts';
 import { type ListQuery, useList } from './use-list.ts';
 import { useSelection } from './use-selection.ts';
 
@@ -33,8 +34,9 @@ onUserChange(() => {
 
 export function Tasks(): VNode {
   const { q: text = '', sort, reverse, open = '' } = route.value.query;
+  const terms = dropIncompleteTerm(text);
   const listQuery: ListQuery = {
-    search: dropIncompleteTerm(text),
+    search: impliesCommands(terms) ? onlyCommands(terms) : terms,
     sort: sorts.find((one) => one === sort) ?? 'age',
     reverse: reverse !== undefined,
     open: open
@@ -58,7 +60,7 @@ export function Tasks(): VNode {
   const { value: page, error, renew } = useList(listQuery, visible, mayReorder);
   const selector = useSelection(listQuery, page);
   const { selection, notice, has: isSelected, toggleAll: selectAll, clear } = selector;
-  const searches = toSelectionQueries(listQuery.search, selection);
+  const searches = toSelectionQueries('upTo' in selection ? listQuery.search : terms, selection);
   const hasSelection = searches.length > 0 || notice !== undefined;
   const rowCount = page?.rowCount ?? start?.rowCount ?? 0;
   const cursor = Math.max(0, Math.min(requestedCursor, rowCount - 1));

@@ -67,13 +67,13 @@ export function useSelection(listQuery: ListQuery, page: ListPage | undefined): 
     notice,
     has: (taskId) => 'upTo' in selection || selection.has(taskId ?? ''),
     toggleRange,
-    toggleAll: () => void change('upTo' in selection ? NONE : selectAll()),
+    toggleAll: () => void change('upTo' in selection ? NONE : selectAll(search)),
     clear: () => void change(NONE),
   };
 }
 
-async function selectAll(): Promise<TaskSelection> {
-  const [newest] = (await sendRequest('task.search', { limit: 1 })).rows;
+async function selectAll(search: string): Promise<TaskSelection> {
+  const [newest] = (await sendRequest('task.search', { search, limit: 1 })).rows;
   return newest && 'number' in newest ? { upTo: newest.number } : NONE;
 }
 

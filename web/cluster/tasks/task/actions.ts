@@ -78,13 +78,15 @@ export function TaskActions({
       run=${() => run(action)}
     /></span>`;
   });
+  // An ended call moves to the history within seconds, and is no actor from then on.
+  const hasChart = task.request.function === undefined || !isFinal(task.state);
   const commandAction = actions.find((action) => action === hovered) ?? actions[0];
   return html`<div class="task-actions">
     <div class="buttons" role="group" aria-label="Task actions">
       ${retriedAs && html`<a class="button main" href=${buildHref('task', retriedAs)}>View its retry</a>`}
       ${buttons}
       ${alreadyRetried > 0 && html`<small>${formatNumber(alreadyRetried)} retried already</small>`}
-      <${ChartLink} class="button" of=${[`task.${taskId}`]} />
+      ${hasChart && html`<${ChartLink} class="button" of=${[`task.${taskId}`]} />`}
     </div>
     ${
       commandAction !== undefined &&

@@ -35,6 +35,7 @@ import { Clock, nowMs, Since } from '../../components/time.ts';
 import { buildHref } from '../../navigation/route.ts';
 import {
   describeConstraint,
+  formatCallCommand,
   formatNatsRequest,
   formatSubmitCommand,
   stripDefaults,
@@ -242,7 +243,8 @@ export function Elements({ task }: Props): VNode {
 export function CopyAsCommand({ task }: Props): VNode {
   const [form, setForm] = useState('command');
   const request = stripDefaults(task.request);
-  const { text, omitted } = formatSubmitCommand(request);
+  const isCall = request.function !== undefined;
+  const { text, omitted } = isCall ? formatCallCommand(request) : formatSubmitCommand(request);
   const { variables = [], secrets = [], files = [] } = task.payload ?? {};
   const payloadCounts = Object.entries({ variable: variables, secret: secrets, file: files })
     .filter(([, all]) => all.length > 0)
@@ -257,7 +259,7 @@ export function CopyAsCommand({ task }: Props): VNode {
     <footer>
       ${form === 'command' && omitted.length > 0 && html`<span>Only the NATS request has ${omitted.join(', ')}.</span>`}
       ${payloadCounts.length > 0 && html`<span>Not included: ${payloadCounts.join(', ')}, stored encrypted. Only Retry reuses them.</span>`}
-      <a class="link" href=${buildHref('submit', '', { from: task.taskId })}>Submit a copy</a>
+      ${!isCall && html`<a class="link" href=${buildHref('submit', '', { from: task.taskId })}>Submit a copy</a>`}
     </footer>
   <//>`;
 }

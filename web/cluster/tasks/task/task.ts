@@ -21,6 +21,7 @@ import { renderApplicationLinks } from '../application.ts';
 import { SchedulingExplanation, toSentence } from '../explanation.ts';
 import { formatTaskName, StateIcon, StateLabel, TaskNumber } from '../states.ts';
 import { TaskActions } from './actions.ts';
+import { CallData, CallSettings, RunLink } from './call.ts';
 import { Change } from './change.ts';
 import { Files, FileViewer, useDirectory } from './files.ts';
 import { Output, parseInteger } from './output.ts';
@@ -75,6 +76,7 @@ function LoadedTask({ task, explanation, retriedAs, alreadyRetried }: TaskDetail
   const { query } = route.value;
   const rank = parseInteger(query.rank, 0, (request.gang?.ranks ?? 1) - 1) ?? 0;
   const directory = useDirectory(task, rank);
+  const isCall = request.function !== undefined;
   // The master redacts another user's task, unless we are an operator or manage its role.
   const denied =
     task.redacted && `Only its owner ${owner}, managers of ${request.queue} and operators`;
@@ -86,25 +88,27 @@ function LoadedTask({ task, explanation, retriedAs, alreadyRetried }: TaskDetail
       <${Title} task=${task} />
       <${TaskActions} task=${task} isHeld=${isHeld} retriedAs=${retriedAs} alreadyRetried=${alreadyRetried} denied=${denied} />
     </header>
+    ${isCall && html`<${RunLink} task=${task} />`}
     <div class="columns task">
       <div class="column">
         ${
           explanation &&
           html`<${Panel} title=${explanationTitle}>
           <${SchedulingExplanation} reply=${explanation} />
-          ${task.state !== 'TASK_UNREACHABLE' && !denied && html`<${Change} task=${task} />`}
+          ${task.state !== 'TASK_UNREACHABLE' && !denied && !isCall && html`<${Change} task=${task} />`}
         <//>`
         }
-        <${Result} task=${task} />
+        ${!(isCall && attempt?.error && task.state === 'TASK_FAILED') && html`<${Result} task=${task} />`}
+        ${isCall && html`<${CallData} task=${task} />`}
         ${array && html`<${Elements} task=${task} />`}
-        ${isOpen && query.file && html`<${FileViewer} key=${`${rank} ${query.file}`} task=${task} directory=${directory} path=${query.file} />`}
+        ${isOpen && !isCall && query.file && html`<${FileViewer} key=${`${rank} ${query.file}`} task=${task} directory=${directory} path=${query.file} />`}
         ${isOpen && html`<${Output} task=${task} rank=${rank} />`}
         ${
           !isOpen &&
           (denied || !array) &&
           html`<${Panel} title="Output"><p class="empty">${
             denied
-              ? `${denied} can see its command, output and files.`
+              ? `${denied} can see its ${isCall ? 'input, result and output' : 'command, output and files'}.`
               : isFinal(task.state)
                 ? 'The task never started, so it has no output.'
                 : 'Output appears here when the task starts.'
@@ -113,9 +117,9 @@ function LoadedTask({ task, explanation, retriedAs, alreadyRetried }: TaskDetail
       </div>
       <div class="column">
         ${hasRun && html`<${Attempts} task=${task} />`}
-        <${ResourceUsage} task=${task} />
+        <${isCall ? CallSettings : ResourceUsage} task=${task} />
         ${request.dependsOn.length > 0 && html`<${Dependencies} task=${task} />`}
-        ${isOpen && html`<${Files} task=${task} directory=${directory} />`}
+        ${isOpen && !isCall && html`<${Files} task=${task} directory=${directory} />`}
         ${denied === undefined && html`<${CopyAsCommand} task=${task} />`}
       </div>
     </div>`;
