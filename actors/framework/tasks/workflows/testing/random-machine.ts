@@ -60,16 +60,23 @@ function listStates(state: StateConfig): StateConfig[] {
 
 class Behaviour {
   private readonly pick: Pick;
-  private readonly targets: readonly StateConfig[];
+  private readonly all: readonly StateConfig[];
+  /** Those of the state that is being filled. */
+  private targets: readonly StateConfig[] = [];
   private serial = 0;
 
-  constructor(pick: Pick, targets: readonly StateConfig[]) {
+  constructor(pick: Pick, all: readonly StateConfig[]) {
     this.pick = pick;
-    this.targets = targets;
+    this.all = all;
   }
 
   addTo(state: StateConfig): void {
     const { pick } = this;
+    // From inside a state to its own history, XState enters states that it has not left, and loses
+    // track of their actors and timers. A run replaces them instead.
+    this.targets = this.all.filter(
+      ({ id, type }) => type !== 'history' || !state.id.startsWith(id.slice(0, -'last'.length)),
+    );
     Object.assign(state, { entry: this.createTrace(), exit: this.createTrace() });
     if (state.type === 'final') return;
     const on: [string, object[]][] = EVENT_TYPES.filter(() => pick(2) === 0).map((type) => [
