@@ -28,3 +28,8 @@ test.each(['quorum', 'cluster', 'late', 'frameworks', 'zookeeper'] as const)(
     expect(run({ seed: 12, profile }).traceHash).not.toBe(read.traceHash);
   },
 );
+
+// A change of the code can lead this seed elsewhere. The mutant `late-worker-death-excused` stays.
+test('a worker that dies before its agent is removed repeats no call', () => {
+  expect(run({ seed: 131_858_283, profile: 'calls' }).violations).toEqual([]);
+});

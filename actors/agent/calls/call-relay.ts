@@ -6,16 +6,18 @@
 import type { MasterMessages } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { DAY_SECONDS, MIB } from '#protocol/core/units.ts';
-import type { WorkerReport } from '#protocol/tasks/calls/worker-messages.ts';
+import { parseWorkerJournal, type WorkerReport } from '#protocol/tasks/calls/worker-messages.ts';
 import { splitReport } from '#protocol/tasks/calls/worker-reports.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
 import type { Pipe, PipeHandlers } from '../../ports/processes.ts';
+import { BoundedMap } from '../../shared/bounded-map.ts';
 import { WorkerLink } from './worker-link.ts';
 
 /** The master may be unreachable for long, and a call whose result is gone fails or runs again. */
 export const ENDED_KEPT_MS = DAY_SECONDS * 1000;
 /** For the results of all workers that have ended. Those that have ended first lose theirs first. */
 export const ENDED_BYTES_MAX = 256 * MIB;
+const DEATHS_KEPT = 256;
 
 export interface CallRelayDeps {
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
@@ -32,6 +34,7 @@ export class CallRelay {
   private readonly links = new Map<AttemptId, WorkerLink>();
   /** The links of attempts that have ended, in that order. */
   private readonly expiries = new Map<AttemptId, Timer>();
+  private readonly journalsAtDeath = new BoundedMap<AttemptId, string>(DEATHS_KEPT);
 
   constructor(deps: CallRelayDeps) {
     this.deps = deps;
@@ -51,7 +54,9 @@ export class CallRelay {
     link.forward(order);
   }
 
-  onAttemptEnded(attemptId: AttemptId): void {
+  /** `failureReport` is the report of an attempt that has failed. */
+  onAttemptEnded(attemptId: AttemptId, failureReport?: string): void {
+    if (parseWorkerJournal(failureReport)) this.journalsAtDeath.set(attemptId, failureReport!);
     const link = this.links.get(attemptId);
     if (link === undefined) return;
     const expiry = this.deps.clock.after(ENDED_KEPT_MS, () => this.remove(attemptId));
@@ -85,7 +90,11 @@ export class CallRelay {
     const link = this.links.get(attemptId);
     // The end is reported when the socket is drained. That may take acknowledgements, for room.
     if (link?.isConnected) link.resendOverdue();
-    else this.send(attemptId, { results: link?.listKept() ?? [], updates: [], isEnded: true });
+    else {
+      const results = link?.listKept() ?? [];
+      const journalAtDeath = this.journalsAtDeath.get(attemptId);
+      this.send(attemptId, { results, updates: [], isEnded: true, journalAtDeath });
+    }
     this.removeIfDone(attemptId);
   }
 

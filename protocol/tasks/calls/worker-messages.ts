@@ -136,6 +136,11 @@ export const workerReportFields = {
   updates: list(callUpdate),
   /** From the agent: the worker has no process here, and no result is left after these. */
   isEnded: optional(flag),
+  /**
+   * With `isEnded`, if the process has died by itself: its journal. A master that has given the
+   * worker's task up ignores that task's last status.
+   */
+  journalAtDeath: optional(text(limits.reportBytes)),
 };
 export type WorkerReport = RecordOf<typeof workerReportFields>;
 

@@ -26,7 +26,8 @@ function measure(text: string | undefined): number {
 }
 
 /** Returns at least one part, each of at most `limits.pageBytes`. */
-export function splitReport({ state, results, updates, isEnded }: WorkerReport): WorkerReport[] {
+export function splitReport(report: WorkerReport): WorkerReport[] {
+  const { state, results, updates, isEnded, journalAtDeath } = report;
   type Part = WorkerReport & { results: CallResult[]; updates: CallUpdate[] };
   const parts: Part[] = [{ ...(state && { state }), results: [], updates: [] }];
   let bytes = OVERHEAD_BYTES + measure(state?.declaration);
@@ -41,6 +42,11 @@ export function splitReport({ state, results, updates, isEnded }: WorkerReport):
   };
   for (const result of results) findRoom(result).results.push(result);
   for (const update of updates) findRoom(update).updates.push(update);
+  if (journalAtDeath !== undefined) {
+    if (bytes + measure(journalAtDeath) > limits.pageBytes)
+      parts.push({ results: [], updates: [] });
+    Object.assign(parts.at(-1)!, { journalAtDeath });
+  }
   if (isEnded) Object.assign(parts.at(-1)!, { isEnded });
   return parts;
 }

@@ -90,6 +90,14 @@ export const callMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'late-worker-death-excused',
+    description:
+      'A worker that has died before its agent was removed counts as lost with its host.',
+    edits: [
+      { file: DISPATCHER, find: 'worker.journalAtDeath ??= report.journalAtDeath;', replace: '' },
+    ],
+  },
+  {
     name: 'throttle-not-recovered',
     description: 'A new leader forgets which calls hold the permits of a key.',
     edits: [

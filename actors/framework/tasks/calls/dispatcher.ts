@@ -229,6 +229,7 @@ export class CallDispatcher implements CallRunner {
     }
     if (report.isEnded) {
       worker.isEnded = true;
+      worker.journalAtDeath ??= report.journalAtDeath;
       this.monitor.changed.add(worker);
     }
   }

@@ -82,7 +82,8 @@ export function recordWorkerEnd(task: Call, worker: Worker): Ending {
   const ended = worker.task?.attempt?.attemptId === worker.attemptId ? worker.task : undefined;
   const { exitCode, signal, report } = ended?.attempt ?? {};
   // Nothing syncs the journal. If the process has vanished with its host, the last starts may be missing.
-  const journal = (exitCode ?? signal) === undefined ? undefined : parseWorkerJournal(report);
+  const trusted = (exitCode ?? signal) === undefined ? undefined : report;
+  const journal = parseWorkerJournal(trusted ?? worker.journalAtDeath);
   const name = `its worker${ended ? ` (task ${ended.order})` : ''}`;
   if (journal !== undefined && attempt.sequence! > journal.started)
     return describeUnstarted(`${name} has ended`);
@@ -90,6 +91,8 @@ export function recordWorkerEnd(task: Call, worker: Worker): Ending {
   if (task.chart.state === 'TASK_KILLING')
     return { event: 'ATTEMPT_KILLED', reason: 'REASON_TASK_KILLED' };
   if (ended === undefined || ended.chart.state === 'TASK_LOST' || !ended.chart.isFinal) {
+    if (worker.journalAtDeath !== undefined)
+      return failAtDeath(task, `${name} has died while its host was unreachable`);
     attempt.loss = ended?.attempt?.loss;
     return describeLoss(task, `${name} was lost with its host`);
   }
@@ -99,9 +102,13 @@ export function recordWorkerEnd(task: Call, worker: Worker): Ending {
     const message = `${name} was stopped before the call had ended`;
     return { event, reason: 'REASON_EXECUTOR_TERMINATED', message };
   }
+  const message = `${name} has died: ${ended.message ?? ended.reason}; see "mesozoo logs ${ended.order}"`;
+  return failAtDeath(task, message);
+}
+
+function failAtDeath(task: Call, message: string): Ending {
   // Any of the calls that had started may be the cause.
   task.runsAlone = true;
-  const message = `${name} has died: ${ended.message ?? ended.reason}; see "mesozoo logs ${ended.order}"`;
   const ending = fail(task, { name: 'WorkerDiedError', message }, 'ATTEMPT_FAILED');
   return { ...ending, reason: 'REASON_EXECUTOR_TERMINATED' };
 }

@@ -143,6 +143,16 @@ describe('while a host is unreachable', () => {
     expect(other.started.map(({ taskId }) => taskId)).toEqual([ids[1]]);
   });
 
+  test('a worker that has died meanwhile fails the calls that had started', () => {
+    const { cluster, worker, ids } = cutOff([{}, {}]);
+    const { attemptId } = worker;
+    const end = { results: [], updates: [], isEnded: true, journalAtDeath: '{"started":1}' };
+    cluster.host.onCalls = () => cluster.host.send({ type: 'callReport', attemptId, ...end });
+    cluster.host.silent = false;
+    cluster.run(5000);
+    expect(cluster.listCallStates(ids)).toEqual(['FAILED', 'FINISHED']);
+  });
+
   test('a kill or a requeue ends the wait', () => {
     const { cluster, ids } = cutOff([{}, {}]);
     cluster.ask('task.kill', { taskId: ids[0] });

@@ -30,6 +30,8 @@ export class Worker {
   isStopping = false;
   /** Its agent has said that its process is gone, and has sent all its results. */
   isEnded = false;
+  /** Its agent has also said that the process has died by itself. */
+  journalAtDeath: string | undefined;
   /** It has not confirmed its last calls, so its event loop may be blocked. */
   isStalled = false;
   /** It has a call that must run alone. */
