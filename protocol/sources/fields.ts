@@ -93,10 +93,9 @@ export function findSourceConflict(request: SourceSettings): string | undefined 
   if (source !== undefined && sourceOf !== undefined) return 'give source or sourceOf, not both';
   const hasSource = (source ?? sourceOf) !== undefined;
   if (install !== undefined && !hasSource) return 'install: requires source';
-  if (cwd === undefined || cwd.startsWith('/') !== hasSource) return undefined;
-  return hasSource
+  return hasSource && cwd?.startsWith('/')
     ? 'cwd: a task with a source starts in its copy: give a relative path, or none'
-    : 'cwd: expected an absolute directory path; a relative one requires source';
+    : undefined;
 }
 
 /** Returns the working directory if it is a path on the host, and not a part of a source. */

@@ -330,6 +330,10 @@ export const submitRequest = z
     const message = validateContainerRequest(request);
     if (message !== undefined) context.addIssue({ code: 'custom', message });
   })
+  .refine(({ cwd = '/', source, sourceOf }) => cwd.startsWith('/') || Boolean(source ?? sourceOf), {
+    path: ['cwd'],
+    message: 'expected an absolute directory path; a relative one requires source',
+  })
   .superRefine((request, context) => {
     const message = findSecretConflict(request) ?? findSourceConflict(request);
     if (message !== undefined) context.addIssue({ code: 'custom', message });
