@@ -7,6 +7,11 @@ import type { Constraint } from '../../../protocol/resources/constraints.ts';
 import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import type { Session } from '../../model/relay-protocol.ts';
 
+/** A request without its defaults. A client may write a constraint as text, but none is stored so. */
+export type ShownRequest = Omit<SubmitInput, 'constraints'> & {
+  readonly constraints?: Constraint[] | undefined;
+};
+
 /** Short enough for a phone. */
 const LINE_LENGTH = 42;
 
@@ -25,7 +30,7 @@ const defaults: Readonly<Record<string, unknown>> = {
 const PER_SUBMISSION_FIELDS = ['idempotencyKey', 'cwdMarker', 'beginAtMs', 'deadlineAtMs', 'lease'];
 
 /** Strips defaults and per-submission fields from a stored request. */
-export function stripDefaults(request: SubmitInput): SubmitInput {
+export function stripDefaults(request: ShownRequest): ShownRequest {
   const { retryOf, retryKey, ...labels } = request.labels ?? {};
   const whole = {
     ...request,
@@ -43,7 +48,7 @@ export function stripDefaults(request: SubmitInput): SubmitInput {
         JSON.stringify(value) !== JSON.stringify(defaults[field]) &&
         value !== undefined,
     ),
-  ) as SubmitInput;
+  ) as ShownRequest;
 }
 
 export function formatSize(mebibytes: number): string {
@@ -67,7 +72,7 @@ export function formatArray({ indices, atOnce }: NonNullable<SubmitInput['array'
 }
 
 /** Formats a `mesozoo submit` command. `omitted` lists the fields that it cannot express. */
-export function formatSubmitCommand(request: SubmitInput): {
+export function formatSubmitCommand(request: ShownRequest): {
   text: string;
   omitted: readonly string[];
 } {

@@ -19,7 +19,7 @@ import {
 import type { SubmitInput } from '../../../../protocol/tasks/task-request.ts';
 import { deriveTaskName } from '../../../../protocol/tasks/text/task-name.ts';
 import { formatMessage } from '../../components/format.ts';
-import { formatArray, formatSeconds, formatSize } from '../copy-as-command.ts';
+import { formatArray, formatSeconds, formatSize, type ShownRequest } from '../copy-as-command.ts';
 
 export interface Field {
   /** The dotted path in the request. */
@@ -111,7 +111,7 @@ export const advancedFields: readonly Field[] = [
     hint: 'On agent attributes: rack=r1 host~web.* ssd',
     read: parseRules,
     expected: RULE_EXPECTED,
-    write: (all: NonNullable<SubmitInput['constraints']>) => {
+    write: (all: NonNullable<ShownRequest['constraints']>) => {
       const rules = all.flatMap(formatRules);
       return all.some((one) => one.or || !isWritableAsRules(one)) ||
         rules.some((rule) => /\s/.test(rule))
@@ -156,7 +156,7 @@ export const advancedFields: readonly Field[] = [
 const fields = [...mainFields, ...advancedFields];
 
 /** Builds a request from the valid fields. `errors` has a message for each invalid one, by path. */
-export function toRequest(texts: Texts): { request: SubmitInput; errors: Texts } {
+export function toRequest(texts: Texts): { request: ShownRequest; errors: Texts } {
   const request: Record<string, unknown> = {
     name: deriveTaskName([texts.command?.trim() || (texts.image ?? '')]),
   };
@@ -171,7 +171,7 @@ export function toRequest(texts: Texts): { request: SubmitInput; errors: Texts }
       request[outer] =
         inner === undefined ? value : { ...(request[outer] as object), [inner]: value };
   }
-  return { request: request as SubmitInput, errors };
+  return { request: request as ShownRequest, errors };
 }
 
 /** Converts a request to field texts. `omitted` lists what the form cannot represent. */
