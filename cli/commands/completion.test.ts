@@ -13,6 +13,7 @@ import { addDown, addUp } from '../up/commands.ts';
 
 /** Placeholders for free-form values, which have no completion. */
 const freePlaceholders: readonly string[] = [
+  ...['KEY=LIMIT', 'share', 'input', 'id', 'event', 'state'],
   ...['words', 'mode', 'program', 'path[:target', 'port[/udp'],
   ...['arguments', 'variable', 'amounts', 'value', 'values', 'index', 'prefix', 'SIGNAL@TIME'],
   ...[

@@ -3,6 +3,7 @@
  * or the shell.
  */
 
+import { qualifyName } from '#protocol/auth/owned-names.ts';
 import { actorKinds } from '#protocol/cluster/inspection-api.ts';
 import { problemCodes } from '#protocol/cluster/problems.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -49,6 +50,8 @@ export const sources: Readonly<Record<string, Source>> = {
     toCandidates(['submit', 'manage', 'docker', 'route', 'exceed-share', 'operate']),
   volume: completeVolumes,
   schedule: completeSchedules,
+  function: (deps) => completeFunctions(deps, false),
+  workflow: (deps) => completeFunctions(deps, true),
   service: completeServices,
   'config-key': completeConfigKeys,
   'secret-name': completeSecrets,
@@ -110,6 +113,16 @@ async function completeSchedules({ connect }: SourceDeps): Promise<SourceResult>
   const { call } = await connect();
   const page = await call('cron.list', { limit: limits.listPage }, options);
   return toCandidates(page.schedules.map(({ name }) => name));
+}
+
+async function completeFunctions(
+  { connect }: SourceDeps,
+  onlyWorkflows: boolean,
+): Promise<SourceResult> {
+  const { call, owner: reader } = await connect();
+  const { functions } = await call('task.functions', {}, options);
+  const offered = functions.filter(({ isWorkflow }) => isWorkflow || !onlyWorkflows);
+  return toCandidates(offered.map(({ name, owner }) => qualifyName(name, owner, reader)));
 }
 
 async function completeServices({ connect }: SourceDeps): Promise<SourceResult> {
