@@ -232,7 +232,7 @@ describe('services', () => {
     expect(JSON.parse(request_schema)).toMatchObject({
       type: 'object',
       required: ['name'],
-      oneOf: [{ required: ['command'] }, { required: ['argv'] }, { required: ['image'] }],
+      oneOf: ['command', 'argv', 'image', 'function'].map((field) => ({ required: [field] })),
       additionalProperties: false,
       properties: {
         dependsOn: { maxItems: 10_000, description: expect.stringMatching(/must finish/) },
