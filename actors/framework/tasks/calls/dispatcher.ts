@@ -122,6 +122,10 @@ export class CallDispatcher implements CallRunner {
   tick(): void {
     const { nowMs } = this;
     for (const worker of this.registry.all.values()) {
+      // A worker cannot hear of a kill before its agent has registered with this leader.
+      if (this.deps.workers.getReachability(worker.agentId) === 'awaited')
+        for (const task of worker.calls.values())
+          if (task.chart.state === 'TASK_KILLING') this.abort(task);
       this.monitor.check(worker);
       // An idle cluster sends nothing. A stopping worker waits for its acknowledgements.
       const isBusy = worker.calls.size > 0 || worker.isStalled || !worker.isOpen;

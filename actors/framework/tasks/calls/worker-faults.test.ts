@@ -98,6 +98,23 @@ test('a kill aborts the signal, and a worker that ignores it is killed', () => {
   expect(cluster.listCallStates([...ids, worker.taskId])).toEqual(['KILLED', 'KILLED', 'KILLED']);
 });
 
+test('the grace period of a kill does not run while a new leader awaits the agent', () => {
+  const { cluster, worker } = setUp();
+  const id = cluster.call();
+  cluster.run(500);
+  const { follow } = cluster;
+  cluster.follow = () => undefined;
+  cluster.changeLeader();
+  cluster.ask('task.kill', { taskId: id });
+  cluster.run(5500);
+  follow.call(cluster, cluster.leader);
+  cluster.run(2500);
+  expect([...worker.aborted]).toEqual([1]);
+  worker.finish(id, { outcome: 'aborted' });
+  cluster.run(1000);
+  expect(cluster.listCallStates([id, worker.taskId])).toEqual(['KILLED', 'RUNNING']);
+});
+
 test('a blocked worker gets no further calls, and is not killed', () => {
   const { cluster, worker } = setUp();
   worker.isBlocked = true;
