@@ -4,7 +4,14 @@ const { setTimeout: sleep } = require('node:timers/promises');
 
 const POLL_MS = 5;
 
-/** @type {typeof import('./testing.d.cts').skipTime} */
+/** @typedef {import('./testing.d.cts').SkippedRun} SkippedRun */
+
+/**
+ * @param {{ request(name: string, request: object, options: object): Promise<SkippedRun> }} client
+ * @param {{ taskId: string }} run
+ * @param {import('./testing.d.cts').SkipOptions} options
+ * @returns {Promise<SkippedRun>}
+ */
 async function skipTime(client, { taskId }, { seconds, waitsForSteps = true, signal }) {
   if (!(seconds >= 0 && Number.isFinite(seconds)))
     throw new RangeError(`seconds: expected a number from 0, not ${seconds}`);

@@ -1,5 +1,3 @@
-import type { Client, RunView } from 'mesozoo/client';
-
 export interface TestClusterOptions {
   /** The numbers of processes. Each defaults to 1. */
   readonly coords?: number | undefined;
@@ -42,6 +40,18 @@ export interface TestCluster {
  */
 export function startCluster(options?: TestClusterOptions): Promise<TestCluster>;
 
+/** The part of a run that `skipTime` reads, or that a test asks for. `client.getRun` has all of it. */
+export interface SkippedRun {
+  readonly status: string;
+  readonly states: readonly string[];
+  readonly context?: unknown;
+  readonly output?: unknown;
+  readonly steps: readonly unknown[];
+  readonly timers: readonly { readonly name: string; readonly dueAtMs: number }[];
+  readonly pending: number;
+  readonly nowMs: number;
+}
+
 export interface SkipOptions {
   readonly seconds: number;
   /** By default, no time passes while a step runs. Set it to false to test a step's timeout. */
@@ -54,7 +64,7 @@ export interface SkipOptions {
  * order, also those that they lead to. Resolves with the run when it waits, has stopped or has ended.
  */
 export function skipTime(
-  client: Pick<Client, 'request'>,
+  client: { request(name: never, request: never, options: never): Promise<unknown> },
   run: { readonly taskId: string },
   options: SkipOptions,
-): Promise<RunView>;
+): Promise<SkippedRun>;

@@ -100,6 +100,7 @@ class TaskStream {
   }
 
   async run(): Promise<TaskView> {
+    let hasSeenItRun = false;
     for (let { known } = this.options; ; known = undefined) {
       this.poller.beginRound();
       const retryTimeoutMs =
@@ -120,8 +121,10 @@ class TaskStream {
       const isExpected =
         this.options.attempt !== undefined ||
         (task.attempt?.startedAtMs !== undefined && (ended || !this.options.untilEnd));
-      const waitsForOutput =
-        isExpected && this.options.waitsForOutput === true && task.state === 'TASK_FINISHED';
+      // An agent that returns reports its tasks' ends a moment before it serves their output.
+      const needsOutput = this.options.waitsForOutput === true || hasSeenItRun;
+      const waitsForOutput = isExpected && needsOutput && task.state === 'TASK_FINISHED';
+      hasSeenItRun ||= !ended;
       if (task.attempt !== undefined || isExpected)
         for (const stream of this.options.streams)
           await this.output.readNewOutput(stream, isExpected, waitsForOutput);

@@ -95,7 +95,9 @@ test('files are listed, read in ranges and downloaded', async () => {
     offset: 2,
   });
   expect((await file('download', 'd/numbers')).text === text).toBe(true);
-  const roots = Object.keys((await fetchResponse({ path: '/files/debug' })).json);
+  // The cluster is shared, so the agent has the sandboxes of other tasks too.
+  const all = Object.keys((await fetchResponse({ path: '/files/debug' })).json);
+  const roots = all.filter((root) => root.includes(executor.id) || root === executor.directory);
   expect(roots).toContain(`/frameworks/tasks/executors/${executor.id}/runs/latest`);
   for (const root of roots) {
     const listed = await fetchResponse(call('LIST_FILES', { path: `${root}/d` }));
