@@ -78,3 +78,20 @@ test('output that is deleted during the read is an error', async () => {
   });
   expect(await logs()).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('shortened') });
 });
+
+test('a follower waits for an agent that has reported the end, and is still registering', async () => {
+  const cluster = new FakeCluster({ skipsWaits: true });
+  const task = new FakeTask(cluster, taskView({ taskId: 't1', state: 'TASK_RUNNING' }));
+  task.step('TASK_RUNNING');
+  let refusals = 0;
+  cluster.replies['task.output'] = ({ offset }) => {
+    if (task.view.state === 'TASK_RUNNING') task.step('TASK_FINISHED');
+    task.view = { ...task.view, attempt: { ...task.view.attempt!, startedAtMs: 1 } };
+    if (++refusals <= 3) throw new MesozooError('NO_OUTPUT');
+    return { data: Buffer.from('late\n').subarray(Number(offset)), offset, size: 5 };
+  };
+  expect(await cluster.run('logs', '-f', '--stdout', 't1')).toMatchObject({
+    exitCode: 0,
+    stdout: 'late\n',
+  });
+});
