@@ -112,7 +112,9 @@ void runProcess({
     // A task of the previous run may have filled the disk, and we cannot start without writing the
     // journal. So we first free space, if necessary by deleting finished tasks' files.
     // If that fails, as on a read-only disk, the agent still starts, and reports the fault.
-    await freeDisk(config.data, sandboxes, log).catch(() => undefined);
+    await freeDisk(config.data, sandboxes, log).catch((error: unknown) =>
+      log.warn('cannot free space in the data directory', { error: String(error) }),
+    );
     const storage = openFileStorage(join(config.data, 'state'), () =>
       awaitDiskSpace(config.data, sandboxes, log),
     );
