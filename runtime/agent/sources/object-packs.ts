@@ -81,6 +81,7 @@ export class ObjectPacks implements Disposable {
     unwritten.bytes += object.length;
     if (unwritten.bytes < PACK_BYTES) return;
     const earlier = this.written;
+    // A failure stays in `written`, where the next pack or the last `flush` awaits it.
     this.flush().catch(() => undefined);
     await earlier;
   }
