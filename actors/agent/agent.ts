@@ -162,8 +162,7 @@ export class AgentActor implements Actor {
         const declared = attempt.task?.info.command?.artifacts;
         if (declared && isTaskRequest(attempt)) this.artifacts?.keep(declared.submission);
         this.housekeeping.onEnded(attempt, status);
-        const failureReport = status.state === 'TASK_FAILED' ? status.report : undefined;
-        this.calls.onAttemptEnded(attempt.attemptId, failureReport);
+        this.calls.onAttemptEnded(attempt.attemptId);
         this.access.history.ended(attempt, status);
         this.access.consoles.attemptEnded(attempt.attemptId, status);
       },

@@ -33,6 +33,7 @@ import {
   getKillGraceMs,
   isLive,
   isRevocable,
+  isWorker,
 } from '../model/attempt.ts';
 import type { AttemptLookup } from '../model/attempt-control.ts';
 import {
@@ -56,6 +57,7 @@ import { RevocableLedger } from './revocable-ledger.ts';
 import { SeriesManager } from './series-manager.ts';
 import { Tombstones } from './tombstones.ts';
 import { UnreadResults } from './unread-results.ts';
+import { WorkerEnds } from './worker-ends.ts';
 
 export interface AttemptManagerDeps extends AdmissionDeps, LaunchQueueDeps, HostFailureDeps {
   getTotal(): Resources;
@@ -90,6 +92,7 @@ export class AttemptManager implements AttemptLookup {
       this.deps.log.info('launch waits for evicted attempts', { attemptId, evicted }),
   });
   readonly admission: LaunchAdmission;
+  readonly workerEnds: WorkerEnds;
   private readonly tombstones: Tombstones;
   private readonly unread: UnreadResults;
   private readonly launchQueue: LaunchQueue;
@@ -103,6 +106,7 @@ export class AttemptManager implements AttemptLookup {
     this.runner = new AttemptRunner(deps, this.hooks);
     this.launchQueue = new LaunchQueue(deps, this.runner);
     this.tombstones = new Tombstones(deps.journal);
+    this.workerEnds = new WorkerEnds(deps.journal);
     this.unread = new UnreadResults(deps.updates, this.runner);
     this.admission = new LaunchAdmission(deps, this, this.unread);
     this.series = new SeriesManager({
@@ -234,6 +238,7 @@ export class AttemptManager implements AttemptLookup {
    */
   recover(replayed: Replayed): void {
     this.tombstones.restore(replayed.forgotten);
+    this.workerEnds.restore(replayed.workerEnds);
     recoverAttempts(replayed.attempts.values(), {
       updates: this.deps.updates,
       runner: this.runner,
@@ -331,6 +336,7 @@ export class AttemptManager implements AttemptLookup {
 
   *records(): Iterable<JournalRecord> {
     yield this.tombstones.record();
+    yield* this.workerEnds.records();
     for (const attempt of this.attempts.values())
       yield* toRecords(toCheckpoint(attempt, this.deps.updates));
   }
@@ -361,6 +367,7 @@ export class AttemptManager implements AttemptLookup {
     const isRoutine = task?.info.series !== undefined && status.state === 'TASK_FINISHED';
     if (task?.executor === 'process' && !isRoutine)
       this.deps.log.info('attempt ended', { attemptId, state: status.state });
+    if (isWorker(attempt)) this.workerEnds.add(attemptId, status);
     // Hooks first, so that an executor's tasks end before the executor does.
     this.hooks.ended(attempt, status);
     this.report(attempt, status);

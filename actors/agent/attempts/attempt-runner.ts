@@ -30,6 +30,7 @@ import { getLimitMs } from '../launch/launch-spec.ts';
 import {
   type Amendment,
   type Attempt,
+  awaitsFirstSignal,
   getInstance,
   getKillGraceMs,
   hasOwnResult,
@@ -40,6 +41,7 @@ import {
   isStoringOwnResult,
   isUnderWay,
   isWaiting,
+  isWorker,
   mayBeSuperseded,
   toTerminalStatus,
   withForcedKill,
@@ -318,13 +320,16 @@ export class AttemptRunner implements AttemptControl {
     attempt.checks?.stop();
     // The command has ended by itself. As an interrupted one, it would be requeued and run twice.
     if (hasOwnResult(attempt, end)) attempt.stopping = undefined;
+    // Likewise the calls of a worker. It keeps `stopping`, because it may have been abandoned.
+    const hasDied = isWorker(attempt) && end.kind !== 'vanished' && awaitsFirstSignal(attempt);
     const written = this.deps.files?.rotation.ended(attempt.attemptId);
     const { failsOnOom } = attempt.task!.info.command!;
     // A function, because a kill that arrives while the results are stored changes the status.
     const statusNow = () => {
       // The task of a custom executor has no process, and its executor supplies the status.
       if (reported !== undefined) return reported;
-      const status = toTerminalStatus(end, attempt.stopping, attempt.memMiBMax, failsOnOom);
+      const stopping = hasDied ? undefined : attempt.stopping;
+      const status = toTerminalStatus(end, stopping, attempt.memMiBMax, failsOnOom);
       return isRevocable(attempt)
         ? withHostOom(status, end, attempt.task!)
         : withForcedKill(withAllocationCheck(status, end, attempt), attempt);

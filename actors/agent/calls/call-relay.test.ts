@@ -65,6 +65,7 @@ class Agent {
       clock: this.clock,
       log: silentLog,
       isLive: () => this.isLive,
+      getEnd: () => undefined,
       connect: (_, handlers) => {
         this.pipes.push(new FakePipe(handlers));
         this.onConnect(this.pipe);

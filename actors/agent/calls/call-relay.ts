@@ -1,28 +1,27 @@
 /**
  * Relays between the leading master and the workers on this host (docs/design/calls.md#the-protocol).
- * Nothing is checkpointed: a worker outlives the agent, and resends its results on a new connection.
+ * No result is checkpointed: a worker outlives the agent, and resends its results on a new connection.
  */
 
 import type { MasterMessages } from '#protocol/agents/messages.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { DAY_SECONDS, MIB } from '#protocol/core/units.ts';
-import { parseWorkerJournal, type WorkerReport } from '#protocol/tasks/calls/worker-messages.ts';
+import type { WorkerEnd, WorkerReport } from '#protocol/tasks/calls/worker-messages.ts';
 import { splitReport } from '#protocol/tasks/calls/worker-reports.ts';
 import type { Clock, Logger, Timer } from '../../ports/actor.ts';
 import type { Pipe, PipeHandlers } from '../../ports/processes.ts';
-import { BoundedMap } from '../../shared/bounded-map.ts';
 import { WorkerLink } from './worker-link.ts';
 
 /** The master may be unreachable for long, and a call whose result is gone fails or runs again. */
 export const ENDED_KEPT_MS = DAY_SECONDS * 1000;
 /** For the results of all workers that have ended. Those that have ended first lose theirs first. */
 export const ENDED_BYTES_MAX = 256 * MIB;
-const DEATHS_KEPT = 256;
 
 export interface CallRelayDeps {
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly log: Logger;
   readonly isLive: (attemptId: AttemptId) => boolean;
+  readonly getEnd: (attemptId: AttemptId) => WorkerEnd | undefined;
   /** Connects to the socket of a live attempt. */
   readonly connect: (attemptId: AttemptId, handlers: PipeHandlers) => Pipe;
   /** The report fits into a message. */
@@ -34,7 +33,6 @@ export class CallRelay {
   private readonly links = new Map<AttemptId, WorkerLink>();
   /** The links of attempts that have ended, in that order. */
   private readonly expiries = new Map<AttemptId, Timer>();
-  private readonly journalsAtDeath = new BoundedMap<AttemptId, string>(DEATHS_KEPT);
 
   constructor(deps: CallRelayDeps) {
     this.deps = deps;
@@ -54,9 +52,7 @@ export class CallRelay {
     link.forward(order);
   }
 
-  /** `failureReport` is the report of an attempt that has failed. */
-  onAttemptEnded(attemptId: AttemptId, failureReport?: string): void {
-    if (parseWorkerJournal(failureReport)) this.journalsAtDeath.set(attemptId, failureReport!);
+  onAttemptEnded(attemptId: AttemptId): void {
     const link = this.links.get(attemptId);
     if (link === undefined) return;
     const expiry = this.deps.clock.after(ENDED_KEPT_MS, () => this.remove(attemptId));
@@ -92,8 +88,8 @@ export class CallRelay {
     if (link?.isConnected) link.resendOverdue();
     else {
       const results = link?.listKept() ?? [];
-      const journalAtDeath = this.journalsAtDeath.get(attemptId);
-      this.send(attemptId, { results, updates: [], isEnded: true, journalAtDeath });
+      const end = this.deps.getEnd(attemptId);
+      this.send(attemptId, { results, updates: [], isEnded: true, end });
     }
     this.removeIfDone(attemptId);
   }

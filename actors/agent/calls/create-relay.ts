@@ -16,6 +16,7 @@ export function createCallRelay(
     clock,
     log,
     isLive: (attemptId) => attempts.isLive(attemptId),
+    getEnd: (attemptId) => attempts.workerEnds.get(attemptId),
     connect: (sandbox, handlers) => {
       const account = getTaskAccount(attempts.get(sandbox)!.task!);
       return processes.connect(account, { sandbox, name: WORKER_SOCKET }, handlers);

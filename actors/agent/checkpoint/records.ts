@@ -8,6 +8,7 @@ import type { LaunchDifference, StatusUpdate } from '#protocol/agents/messages.t
 import { anyText, check, isMap, list, record, unpackChecked } from '#protocol/core/checks.ts';
 import { pack } from '#protocol/core/codec.ts';
 import type { AttemptId } from '#protocol/core/ids.ts';
+import type { WorkerEnd } from '#protocol/tasks/calls/worker-messages.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import type { Allowance, Amendment, StartRecord } from '../model/attempt.ts';
 import type { Stopping } from '../model/status.ts';
@@ -28,6 +29,8 @@ export type JournalRecord =
   | { readonly kind: 'warned'; readonly attemptId: AttemptId; readonly limitMs: number }
   | { readonly kind: 'update'; readonly update: StatusUpdate }
   | { readonly kind: 'acknowledged'; readonly attemptId: AttemptId; readonly number: number }
+  /** Stays when its attempt is forgotten. */
+  | { readonly kind: 'workerEnded'; readonly attemptId: AttemptId; readonly end: WorkerEnd }
   | { readonly kind: 'forgotten'; readonly attemptIds: readonly AttemptId[] };
 
 /** The state of one attempt after replay. */
@@ -53,6 +56,8 @@ export interface Replayed {
    * Tombstones of completed attempts, newest last. A launch of one of these is a late duplicate.
    */
   readonly forgotten: readonly AttemptId[];
+  /** Newest last. */
+  readonly workerEnds: ReadonlyMap<AttemptId, WorkerEnd>;
 }
 
 export function encodeRecord(record: JournalRecord): Uint8Array {
@@ -77,6 +82,7 @@ export function decodeRecord(bytes: Uint8Array): JournalRecord | undefined {
 export function replay(records: Iterable<JournalRecord>): Replayed {
   const attempts = new Map<AttemptId, CheckpointedAttempt>();
   const forgotten = new Set<AttemptId>();
+  const workerEnds = new Map<AttemptId, WorkerEnd>();
   const change = (attemptId: AttemptId, fields: Partial<CheckpointedAttempt>): void => {
     const attempt = attempts.get(attemptId);
     // If the attempt's first record was corrupt, its later records are ignored.
@@ -135,6 +141,9 @@ export function replay(records: Iterable<JournalRecord>): Replayed {
         });
         break;
       }
+      case 'workerEnded':
+        workerEnds.set(record.attemptId, record.end);
+        break;
       case 'forgotten':
         for (const attemptId of record.attemptIds) {
           attempts.delete(attemptId);
@@ -146,7 +155,7 @@ export function replay(records: Iterable<JournalRecord>): Replayed {
         record satisfies never;
     }
   }
-  return { attempts, forgotten: [...forgotten] };
+  return { attempts, forgotten: [...forgotten], workerEnds };
 }
 
 /** Returns the minimal records that describe an attempt's current state, for compaction. */

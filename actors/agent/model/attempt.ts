@@ -155,6 +155,16 @@ export function isBatch(attempt: Pick<Attempt, 'task'>): boolean {
   return attempt.task?.prerequisites !== undefined && getInstance(attempt) === undefined;
 }
 
+/** Of the instances of services, only a worker keeps a report. */
+export function isWorker(attempt: Pick<Attempt, 'task'>): boolean {
+  return attempt.task?.info.command?.keepsReport === true && getInstance(attempt) !== undefined;
+}
+
+/** Whether the attempt is being stopped, and has had no signal because the reason is still being saved. */
+export function awaitsFirstSignal({ stopping }: Attempt): boolean {
+  return stopping?.isFirst === true && !stopping.saved;
+}
+
 /** Whether a batch attempt is being interrupted. A limit that it has exceeded is no interruption. */
 export function isInterrupted(attempt: Attempt): boolean {
   if (!isBatch(attempt) || attempt.stopping === undefined) return false;
@@ -165,8 +175,7 @@ export function isInterrupted(attempt: Attempt): boolean {
 /** Whether the command has ended by itself, although its attempt was being interrupted. */
 export function hasOwnResult(attempt: Attempt, end: ProcessEnd): boolean {
   if (end.kind === 'vanished' || !isInterrupted(attempt)) return false;
-  // It has had no signal yet, because the reason is still being saved.
-  if (attempt.stopping!.isFirst && !attempt.stopping!.saved) return true;
+  if (awaitsFirstSignal(attempt)) return true;
   // A rank can end because a signal has affected another. The master then takes that rank's result,
   // but one of release 1.5 does so only for an agent's shutdown, and sends no `gangState`.
   const isCheckedByMaster =

@@ -128,22 +128,6 @@ const workerState = record({
   declaration: optional(text(limits.workerDeclarationBytes)),
 });
 
-/** The fields of the agent's message `callReport`, besides the worker's `attemptId`. */
-export const workerReportFields = {
-  /** Absent if the agent sends the report by itself. */
-  state: optional(workerState),
-  results: list(callResult),
-  updates: list(callUpdate),
-  /** From the agent: the worker has no process here, and no result is left after these. */
-  isEnded: optional(flag),
-  /**
-   * With `isEnded`, if the process has died by itself: its journal. A master that has given the
-   * worker's task up ignores that task's last status.
-   */
-  journalAtDeath: optional(text(limits.reportBytes)),
-};
-export type WorkerReport = RecordOf<typeof workerReportFields>;
-
 /**
  * The worker keeps this JSON in its task's report (`keepsReport`), which outlasts its process. It
  * writes `started` before each function starts.
@@ -159,3 +143,24 @@ export type WorkerJournal = Checked<typeof workerJournal>;
 export function parseWorkerJournal(report: string | undefined): WorkerJournal | undefined {
   return report === undefined ? undefined : parseChecked(report, workerJournal);
 }
+
+const workerEnd = record({
+  /** The process was neither stopped nor lost with its host. */
+  hasDied: flag,
+  /** Absent if it may be incomplete. */
+  journal: optional(workerJournal),
+});
+export type WorkerEnd = Checked<typeof workerEnd>;
+
+/** The fields of the agent's message `callReport`, besides the worker's `attemptId`. */
+export const workerReportFields = {
+  /** Absent if the agent sends the report by itself. */
+  state: optional(workerState),
+  results: list(callResult),
+  updates: list(callUpdate),
+  /** From the agent: the worker has no process here, and no result is left after these. */
+  isEnded: optional(flag),
+  /** With `isEnded`. A master that has given the worker's task up ignores that task's last status. */
+  end: optional(workerEnd),
+};
+export type WorkerReport = RecordOf<typeof workerReportFields>;

@@ -12,6 +12,7 @@ import {
 
 /** The field names and numbers of a result, an update or a state. */
 const OVERHEAD_BYTES = 300;
+const NUMBER_BYTES_MAX = 9;
 
 /** An upper bound for the size in MessagePack. */
 export function measureEntry(entry: CallUpdate & Partial<CallResult>): number {
@@ -27,7 +28,7 @@ function measure(text: string | undefined): number {
 
 /** Returns at least one part, each of at most `limits.pageBytes`. */
 export function splitReport(report: WorkerReport): WorkerReport[] {
-  const { state, results, updates, isEnded, journalAtDeath } = report;
+  const { state, results, updates, isEnded, end } = report;
   type Part = WorkerReport & { results: CallResult[]; updates: CallUpdate[] };
   const parts: Part[] = [{ ...(state && { state }), results: [], updates: [] }];
   let bytes = OVERHEAD_BYTES + measure(state?.declaration);
@@ -42,10 +43,10 @@ export function splitReport(report: WorkerReport): WorkerReport[] {
   };
   for (const result of results) findRoom(result).results.push(result);
   for (const update of updates) findRoom(update).updates.push(update);
-  if (journalAtDeath !== undefined) {
-    if (bytes + measure(journalAtDeath) > limits.pageBytes)
-      parts.push({ results: [], updates: [] });
-    Object.assign(parts.at(-1)!, { journalAtDeath });
+  if (end !== undefined) {
+    const endBytes = NUMBER_BYTES_MAX * (end.journal?.timedOut?.length ?? 0);
+    if (bytes + endBytes > limits.pageBytes) parts.push({ results: [], updates: [] });
+    Object.assign(parts.at(-1)!, { end });
   }
   if (isEnded) Object.assign(parts.at(-1)!, { isEnded });
   return parts;

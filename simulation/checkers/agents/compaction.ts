@@ -23,6 +23,8 @@ export function* listCompactionLosses(before: Replayed, after: Replayed): Genera
   const forgotten = new Set(after.forgotten);
   for (const attemptId of before.forgotten)
     if (!forgotten.has(attemptId)) yield `the tombstone of ${attemptId}`;
+  for (const attemptId of before.workerEnds.keys())
+    if (!after.workerEnds.has(attemptId)) yield `the end of the worker ${attemptId}`;
   for (const [attemptId, attempt] of before.attempts) {
     const compacted = after.attempts.get(attemptId);
     if (compacted === undefined) {

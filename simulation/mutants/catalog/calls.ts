@@ -93,8 +93,17 @@ export const callMutants: readonly Mutant[] = [
     name: 'late-worker-death-excused',
     description:
       'A worker that has died before its agent was removed counts as lost with its host.',
+    edits: [{ file: DISPATCHER, find: 'worker.end ??= report.end;', replace: '' }],
+  },
+  {
+    name: 'worker-end-not-recovered',
+    description: 'An agent that restarts forgets how its workers have ended.',
     edits: [
-      { file: DISPATCHER, find: 'worker.journalAtDeath ??= report.journalAtDeath;', replace: '' },
+      {
+        file: 'actors/agent/attempts/attempt-manager.ts',
+        find: 'this.workerEnds.restore(replayed.workerEnds);',
+        replace: '',
+      },
     ],
   },
   {

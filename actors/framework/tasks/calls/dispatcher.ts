@@ -233,7 +233,7 @@ export class CallDispatcher implements CallRunner {
     }
     if (report.isEnded) {
       worker.isEnded = true;
-      worker.journalAtDeath ??= report.journalAtDeath;
+      worker.end ??= report.end;
       this.monitor.changed.add(worker);
     }
   }

@@ -3,14 +3,13 @@
 import { shorten } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { JSON_EXPECTED, parseJsonValue } from '#protocol/tasks/calls/json-values.ts';
+import { toWorkerEnd } from '#protocol/tasks/calls/worker-end.ts';
 import type {
   CallError,
   CallResult,
   CallUpdate,
   Printed,
 } from '#protocol/tasks/calls/worker-messages.ts';
-import { parseWorkerJournal } from '#protocol/tasks/calls/worker-messages.ts';
-import { HEALTH_REASON } from '#protocol/tasks/check-results.ts';
 import type { Call } from '../model/calls.ts';
 import type { TaskEventType } from '../model/chart.ts';
 import type { TransitionDetails } from '../model/task.ts';
@@ -80,10 +79,8 @@ export function recordResult(task: Call, reported: CallResult): Ending {
 export function recordWorkerEnd(task: Call, worker: Worker): Ending {
   const attempt = task.attempt!;
   const ended = worker.task?.attempt?.attemptId === worker.attemptId ? worker.task : undefined;
-  const { exitCode, signal, report } = ended?.attempt ?? {};
-  // Nothing syncs the journal. If the process has vanished with its host, the last starts may be missing.
-  const trusted = (exitCode ?? signal) === undefined ? undefined : report;
-  const journal = parseWorkerJournal(trusted ?? worker.journalAtDeath);
+  const status = { ...ended?.attempt, state: ended?.chart.state, reason: ended?.reason };
+  const { hasDied, journal } = worker.end ?? toWorkerEnd(status);
   const name = `its worker${ended ? ` (task ${ended.order})` : ''}`;
   if (journal !== undefined && attempt.sequence! > journal.started)
     return describeUnstarted(`${name} has ended`);
@@ -91,13 +88,12 @@ export function recordWorkerEnd(task: Call, worker: Worker): Ending {
   if (task.chart.state === 'TASK_KILLING')
     return { event: 'ATTEMPT_KILLED', reason: 'REASON_TASK_KILLED' };
   if (ended === undefined || ended.chart.state === 'TASK_LOST' || !ended.chart.isFinal) {
-    if (worker.journalAtDeath !== undefined)
-      return failAtDeath(task, `${name} has died while its host was unreachable`);
+    if (hasDied) return failAtDeath(task, `${name} has died while its host was unreachable`);
     attempt.loss = ended?.attempt?.loss;
     return describeLoss(task, `${name} was lost with its host`);
   }
-  const isStopped = ended.chart.state === 'TASK_KILLED' && ended.reason !== HEALTH_REASON;
-  if (isStopped || ended.chart.context.killRequested) {
+  // A kill of the worker's task proves nothing: the process may have died before it arrived.
+  if (!hasDied) {
     const event = task.request.requeue === false ? 'ATTEMPT_KILLED' : 'ATTEMPT_DRAINED';
     const message = `${name} was stopped before the call had ended`;
     return { event, reason: 'REASON_EXECUTOR_TERMINATED', message };

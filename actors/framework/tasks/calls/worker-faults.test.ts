@@ -23,6 +23,18 @@ describe('when a worker dies', () => {
     expect(next.started).toMatchObject([{ attempt: 1 }]);
   });
 
+  test('a kill of the worker that comes too late excuses no call', () => {
+    const { cluster, worker } = setUp();
+    const taskId = cluster.call();
+    cluster.run(10);
+    cluster.host.silent = true;
+    cluster.ask('task.kill', { taskId: worker.taskId });
+    worker.crash();
+    cluster.host.silent = false;
+    cluster.run(5000);
+    expect(cluster.get(taskId).attempt!.error!.name).toBe('WorkerDiedError');
+  });
+
   test('their retries run alone, also under a new leader', () => {
     const { cluster, worker } = setUp();
     const ids = [1, 2].map(() => cluster.call({ retry: { attempts: 2, delaySeconds: 0 } }));
@@ -160,14 +172,23 @@ describe('while a host is unreachable', () => {
     expect(other.started.map(({ taskId }) => taskId)).toEqual([ids[1]]);
   });
 
-  test('a worker that has died meanwhile fails the calls that had started', () => {
+  test.each([
+    ['has died', { hasDied: true, journal: { started: 1 } }, ['FAILED', 'FINISHED']],
+    ['has died without a journal', { hasDied: true }, ['FAILED', 'FAILED']],
+    ['is stopped', { hasDied: false, journal: { started: 2 } }, ['FINISHED', 'FINISHED']],
+    [
+      'is stopped with an overdue call',
+      { hasDied: false, journal: { started: 2, timedOut: [2] } },
+      ['FINISHED', 'FAILED'],
+    ],
+  ])('its agent decides about the calls of a worker that %s', (_, end, states) => {
     const { cluster, worker, ids } = cutOff([{}, {}]);
     const { attemptId } = worker;
-    const end = { results: [], updates: [], isEnded: true, journalAtDeath: '{"started":1}' };
-    cluster.host.onCalls = () => cluster.host.send({ type: 'callReport', attemptId, ...end });
+    const report = { results: [], updates: [], isEnded: true, end };
+    cluster.host.onCalls = () => cluster.host.send({ type: 'callReport', attemptId, ...report });
     cluster.host.silent = false;
     cluster.run(5000);
-    expect(cluster.listCallStates(ids)).toEqual(['FAILED', 'FINISHED']);
+    expect(cluster.listCallStates(ids)).toEqual(states);
   });
 
   test('a kill or a requeue ends the wait', () => {

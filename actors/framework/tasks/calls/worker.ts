@@ -2,7 +2,7 @@
 
 import type { AgentId, AttemptId } from '#protocol/core/ids.ts';
 import type { WorkerDeclaration } from '#protocol/tasks/calls/function-declaration.ts';
-import type { Assignment } from '#protocol/tasks/calls/worker-messages.ts';
+import type { Assignment, WorkerEnd } from '#protocol/tasks/calls/worker-messages.ts';
 import type { Call } from '../model/calls.ts';
 import type { Task } from '../model/task.ts';
 
@@ -30,8 +30,8 @@ export class Worker {
   isStopping = false;
   /** Its agent has said that its process is gone, and has sent all its results. */
   isEnded = false;
-  /** Its agent has also said that the process has died by itself. */
-  journalAtDeath: string | undefined;
+  /** How it has ended, if its agent has said that too. */
+  end: WorkerEnd | undefined;
   /** It has not confirmed its last calls, so its event loop may be blocked. */
   isStalled = false;
   /** It has a call that must run alone. */
