@@ -53,7 +53,7 @@ const specialties: readonly (readonly [directory: RegExp, ProfileFilter])[] = [
   [/requeues|lost-tasks|host-failures/, ({ everyMs }) => everyMs.poisonTask !== undefined],
   [/^actors\/master\/.*framework|\/sdk\//, ({ target }) => target === 'client'],
   [/retention|use-tracker|sandbox-gc/, ({ retention }) => Boolean(retention)],
-  [/tasks-framework|task-store|archiver/, hasCalls],
+  [/tasks-framework|wired-components|task-store|archiver/, hasCalls],
   [/backfill/, ({ backfill }) => Boolean(backfill)],
   [/preempt/, ({ preemption }) => Boolean(preemption)],
   [/revoc|lend/, ({ lending }) => Boolean(lending)],

@@ -10,6 +10,7 @@ import { HistoryReplica, type ReplicaOptions } from './history/replica.ts';
 import { listStoredLaunches } from './launch-recovery.ts';
 import { readTasks } from './recovery.ts';
 import { TasksFramework } from './tasks-framework.ts';
+import { WiredComponents } from './wired-components.ts';
 
 export interface TasksOptions extends ReplicaOptions {
   readonly retention?: Partial<Retention>;
@@ -33,7 +34,8 @@ export function bundledTasks(
   return {
     id: FRAMEWORK_ID,
     info: FRAMEWORK_INFO,
-    create: (deps) => new TasksFramework(deps, replica, retention, listBuckets),
+    create: (deps) =>
+      new TasksFramework(new WiredComponents(deps, replica, retention, listBuckets)),
     preload: (reader, cipher, found) =>
       readTasks(reader, cipher, listBuckets(), (task) => {
         // An element's launch needs its array, and one that has not started will change soon.

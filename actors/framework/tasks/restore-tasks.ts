@@ -3,28 +3,15 @@
 import type { LaunchRecovery } from '#actors/client/system/launch-host.ts';
 import { forEachInSteps } from '#actors/core/time-slicer.ts';
 import type { Steps } from '#protocol/mesos/codec/incremental-writer.ts';
-import type { ServicesFramework } from '../services/services-framework.ts';
-import type { TaskComponents } from './api/components.ts';
-import type { NotificationController } from './completion/notifications.ts';
-import type { EndSequence } from './ends/sequence.ts';
 import { listStoredLaunches, resumeAttempt } from './launch-recovery.ts';
-import type { AttemptController } from './lifecycle/attempts.ts';
 import { isThrottled } from './lifecycle/throttles.ts';
 import { type Call, isCall, isRun } from './model/calls.ts';
 import type { Task } from './model/task.ts';
-import type { TaskRecovery } from './recovery.ts';
 import type { Orphan } from './store/task-store.ts';
-
-interface Components extends TaskComponents {
-  readonly attempts: AttemptController;
-  readonly ends: EndSequence;
-  readonly services: ServicesFramework;
-  readonly notifications: NotificationController;
-  readonly recovery: TaskRecovery;
-}
+import type { WiredComponents } from './wired-components.ts';
 
 export function* restoreTasks(
-  framework: Components,
+  framework: WiredComponents,
   launches: LaunchRecovery,
   tasks: readonly Task[],
   orphans: readonly Orphan[],

@@ -7,7 +7,7 @@ import { getOwner } from './cron/runs.ts';
 import { listScheduledTasks } from './cron/store.ts';
 import type { Submission } from './model/submission.ts';
 import type { Task } from './model/task.ts';
-import type { Stores } from './source-uses.ts';
+import type { Stores } from './stores.ts';
 
 export function createSecretUses(
   stores: Stores,

@@ -3,21 +3,15 @@
 import type { SourcesInUse } from '../../client/system/bundled-framework.ts';
 import type { SourceName } from '../../ports/source-store.ts';
 import { listLiveVersions } from '../services/model/records.ts';
-import type { ServiceStore } from '../services/store/service-store.ts';
 import { resolveTaskId } from './api/task-numbers.ts';
 import { getOwner } from './cron/runs.ts';
-import { listScheduledTasks, type ScheduleStore } from './cron/store.ts';
+import { listScheduledTasks } from './cron/store.ts';
 import type { Submission } from './model/submission.ts';
-import { findTask, type TaskStore } from './store/task-store.ts';
+import { findTask } from './store/task-store.ts';
+import type { Stores } from './stores.ts';
 import type { SourceLookup } from './submit/sources.ts';
 
 type Scope = Parameters<SourcesInUse['list']>[0];
-
-export interface Stores {
-  readonly taskStore: TaskStore;
-  readonly schedules: ScheduleStore;
-  readonly services: ServiceStore;
-}
 
 export class SourceUses implements SourcesInUse {
   readonly keptMs: number;

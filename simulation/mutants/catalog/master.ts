@@ -492,7 +492,7 @@ export const masterMutants: readonly Mutant[] = [
     fix: '6de4f791',
     edits: [
       {
-        file: 'actors/framework/tasks/tasks-framework.ts',
+        file: 'actors/framework/tasks/wired-components.ts',
         find: '() => this.health.requireComplete()',
         replace: 'undefined',
       },

@@ -3,7 +3,7 @@
  * the faults, the log must shrink around the calls that still wait. Then all calls must end and be
  * archived, and the service must leave nothing behind.
  */
-import type { CallDispatcher } from '#actors/framework/tasks/calls/dispatcher.ts';
+import type { TasksFramework } from '#actors/framework/tasks/tasks-framework.ts';
 import type { MasterActor } from '#actors/master/master.ts';
 import { decode } from '#protocol/core/codec.ts';
 import { isWorker } from '#protocol/services/spec/worker-command.ts';
@@ -145,8 +145,10 @@ export class CallWorkload implements Workload {
     for (const { sandbox, hostname } of this.listWorkers()) yield `${sandbox} runs on ${hostname}`;
     const leader = this.tasks.nodes.find(isLeadingMaster)?.process.actor as MasterActor | undefined;
     // biome-ignore lint/complexity/useLiteralKeys: the fields are private.
-    const framework = leader?.['leadership']?.['bundled'] as { calls?: CallDispatcher } | undefined;
-    for (const id of framework?.calls?.registry.all.keys() ?? []) yield `the leader keeps ${id}`;
+    const framework = leader?.['leadership']?.['bundled'] as TasksFramework | undefined;
+    // biome-ignore lint/complexity/useLiteralKeys: the field is private.
+    const workerIds = framework?.['parts'].calls.registry.all.keys() ?? [];
+    for (const id of workerIds) yield `the leader keeps ${id}`;
   }
 
   private listWorkers() {
