@@ -21,7 +21,7 @@ const hasContention: ProfileFilter = ({ day, backfill, lending, fullQueue, preem
 const areas: readonly (readonly [directory: RegExp, name: string, ProfileFilter])[] = [
   [/^(actors\/coord|machines\/quorum)\//, 'coord', hasOnlyQuorum],
   [/^actors\/client\//, 'client', hasOnlyQuorum],
-  [/^actors\/worker\/|\/(calls|blocks)\/|\/(segment|call)-|\/throttles/, 'calls', hasCalls],
+  [/^actors\/worker\/|\/(calls|blocks)\/|\/(segment|call|worker)-|\/throttles/, 'calls', hasCalls],
   [/^(actors\/framework|machines)\/services\//, 'services', hasServices],
   [/^(actors\/(master|framework)|machines\/scheduling)\//, 'master', hasMasters],
   [/^(actors|machines)\/agent\//, 'agent', hasAgents],

@@ -83,7 +83,7 @@ export const callMutants: readonly Mutant[] = [
     description: 'A call whose start the journal has lost counts as one that has not started.',
     edits: [
       {
-        file: 'actors/framework/tasks/calls/outcomes.ts',
+        file: 'protocol/tasks/calls/worker-end.ts',
         find: '(exitCode ?? signal) === undefined ? undefined : ',
         replace: '',
       },
@@ -100,8 +100,8 @@ export const callMutants: readonly Mutant[] = [
     description: 'An agent that restarts forgets how its workers have ended.',
     edits: [
       {
-        file: 'actors/agent/attempts/attempt-manager.ts',
-        find: 'this.workerEnds.restore(replayed.workerEnds);',
+        file: 'actors/agent/attempts/worker-ends.ts',
+        find: 'for (const [attemptId, end] of ends) this.ends.set(attemptId, end);',
         replace: '',
       },
     ],
