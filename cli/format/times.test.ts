@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createTimeParser, formatLocalTime } from './times.ts';
+import { createTimeParser, formatLocalTime, formatTimeWithOffset } from './times.ts';
 
 beforeEach(() => void vi.stubEnv('TZ', 'Europe/Berlin'));
 afterEach(() => void vi.unstubAllEnvs());
@@ -107,8 +107,27 @@ test('a printed time is read back in any zone', async () => {
   await fc.assert(
     fc.property(zones, fc.integer({ min: 1e9, max: 2e9 }), (zone, atSeconds) => {
       vi.stubEnv('TZ', zone);
-      const text = formatLocalTime(atSeconds * 1000);
-      expect(formatLocalTime(createTimeParser('past', now)(text))).toBe(text);
+      for (const format of [formatLocalTime, formatTimeWithOffset])
+        expect(createTimeParser('past', now)(format(atSeconds * 1000))).toBe(atSeconds * 1000);
     }),
   );
+});
+
+test.each([
+  ['Europe/Berlin', '2027-10-30T23:59:59Z', '2027-10-31 01:59:59'],
+  ['Europe/Berlin', '2027-10-31T00:00:00Z', '2027-10-31 02:00:00 +02:00'],
+  ['Europe/Berlin', '2027-10-31T01:00:00Z', '2027-10-31 02:00:00 +01:00'],
+  ['Europe/Berlin', '2027-10-31T01:59:59Z', '2027-10-31 02:59:59 +01:00'],
+  ['Europe/Berlin', '2027-10-31T02:00:00Z', '2027-10-31 03:00:00'],
+  ['Europe/Berlin', '2027-03-28T00:59:59Z', '2027-03-28 01:59:59'],
+  ['Europe/Berlin', '2027-03-28T01:00:00Z', '2027-03-28 03:00:00'],
+  ['Europe/London', '2027-10-31T01:30:00Z', '2027-10-31 01:30:00 UTC'],
+  ['America/St_Johns', '2027-11-07T05:00:00Z', '2027-11-07 01:30:00 -03:30'],
+  // Its clocks go back by half an hour.
+  ['Australia/Lord_Howe', '2027-04-03T14:15:00Z', '2027-04-04 01:15:00'],
+  ['Australia/Lord_Howe', '2027-04-03T15:15:00Z', '2027-04-04 01:45:00 +10:30'],
+])('in %s, %s is printed as %s', (zone, time, text) => {
+  vi.stubEnv('TZ', zone);
+  expect(formatLocalTime(Date.parse(time))).toBe(text);
+  expect(createTimeParser('past', now)(text)).toBe(Date.parse(time));
 });

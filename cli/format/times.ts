@@ -1,6 +1,6 @@
 /** Parses and formats points in time, in the time zone of this process (TZ). */
 import { InvalidArgumentError } from 'commander';
-import { isTimeZone } from '#protocol/core/time-zones.ts';
+import { formatLocalOffset, isLocalTimeRepeated, isTimeZone } from '#protocol/core/time-zones.ts';
 import { DAY_MS, parseSeconds } from '#protocol/core/units.ts';
 
 const daysFromToday: Readonly<Record<string, number>> = { yesterday: -1, today: 0, tomorrow: 1 };
@@ -129,7 +129,15 @@ export function formatLocalClock(atMs: number): string {
   return `${date.toTimeString().slice(0, 8)}.${padDigits(date.getMilliseconds(), 3)}`;
 }
 
-/** `2027-01-31 08:30:00` */
+const formatDateAndClock = (atMs: number) =>
+  `${formatLocalDate(atMs)} ${formatLocalClock(atMs).slice(0, 8)}`;
+
+/** `2027-01-31 08:30:00`, with the offset if daylight saving repeats that time. */
 export function formatLocalTime(atMs: number): string {
-  return `${formatLocalDate(atMs)} ${formatLocalClock(atMs).slice(0, 8)}`;
+  return isLocalTimeRepeated(atMs) ? formatTimeWithOffset(atMs) : formatDateAndClock(atMs);
+}
+
+/** `2027-01-31 08:30:00 +01:00`, for a local time that is printed beside the name of a zone. */
+export function formatTimeWithOffset(atMs: number): string {
+  return `${formatDateAndClock(atMs)} ${formatLocalOffset(atMs)}`;
 }

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { FakeCluster, FakeTask, taskView } from '../../testing/fake-cluster.ts';
 import { untilTrue } from '../../testing/until.ts';
 
@@ -47,4 +47,30 @@ test('cron run --wait prints the output, and exits with the code of the run', as
   task.write('stdout', 'dumped\n');
   task.step('TASK_FAILED', { exitCode: 3 });
   expect(await running).toMatchObject({ stdout: 'dumped\n', exitCode: 3 });
+});
+
+test.each([
+  ['ls', 2],
+  ['show backup', 4],
+  ['resume backup', 1],
+])("cron %s prints the reader's offset after each time", async (line, count) => {
+  vi.stubEnv('TZ', 'Asia/Kolkata');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const atMs = Date.parse('2027-01-31T02:30-05:00');
+  const view = {
+    id: 'backup',
+    schedule: '30 2 * * *',
+    timeZone: 'America/New_York',
+    task: { command: 'true' },
+    nextAtMs: atMs,
+    lastRun: { dueAtMs: atMs, taskId: '1', state: 'TASK_FINISHED' },
+    lastSuccess: { atMs },
+    lastSkipped: { dueAtMs: atMs, reason: 'the previous run has not ended' },
+  };
+  const cluster = new FakeCluster();
+  cluster.replies['cron.list'] = () => ({ schedules: [view], more: false });
+  cluster.replies['cron.get'] = cluster.replies['cron.resume'] = () => view;
+  const { stdout } = await cluster.run('cron', ...line.split(' '));
+  expect(stdout).toContain('America/New_York');
+  expect(stdout.match(/\d\d:\d\d:\d\d( \S+)?/g)).toEqual(Array(count).fill('13:00:00 +05:30'));
 });

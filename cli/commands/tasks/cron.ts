@@ -19,7 +19,7 @@ import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
 import { formatPairs, formatTable } from '../../format/table.ts';
 import { truncate } from '../../format/text-width.ts';
-import { formatLocalTime, requireKnownLocalZone } from '../../format/times.ts';
+import { formatTimeWithOffset, requireKnownLocalZone } from '../../format/times.ts';
 import { abbreviateSourceId } from '../../sources/fields.ts';
 import { sendSources } from '../../sources/send.ts';
 import { runSession } from '../../tasks/attached/session.ts';
@@ -293,7 +293,10 @@ async function listSchedules(context: Context): Promise<number> {
           { title: 'SCHEDULE', value: ({ schedule }) => schedule },
           { title: 'ZONE', value: ({ timeZone }) => timeZone },
           { title: 'NEXT', value: formatNextRun },
-          { title: 'LAST', value: ({ lastRun }) => lastRun && formatLocalTime(lastRun.dueAtMs) },
+          {
+            title: 'LAST',
+            value: ({ lastRun }) => lastRun && formatTimeWithOffset(lastRun.dueAtMs),
+          },
           { title: 'STATE', value: ({ lastRun }) => lastRun && formatState(lastRun.state) },
           {
             title: 'COMMAND',
@@ -343,10 +346,12 @@ function formatDetails(view: ScheduleView): string {
     ['next', formatNextRun(view)],
     [
       'last',
-      last ? `${formatLocalTime(last.dueAtMs)} ${last.taskId} ${formatState(last.state)}` : '-',
+      last
+        ? `${formatTimeWithOffset(last.dueAtMs)} ${last.taskId} ${formatState(last.state)}`
+        : '-',
     ],
-    ['last success', view.lastSuccess ? formatLocalTime(view.lastSuccess.atMs) : '-'],
-    ['last skipped', skipped ? `${formatLocalTime(skipped.dueAtMs)} ${skipped.reason}` : '-'],
+    ['last success', view.lastSuccess ? formatTimeWithOffset(view.lastSuccess.atMs) : '-'],
+    ['last skipped', skipped ? `${formatTimeWithOffset(skipped.dueAtMs)} ${skipped.reason}` : '-'],
   ]);
 }
 
@@ -357,7 +362,7 @@ function formatDirectory({ task: { source, cwd } }: ScheduleView): string {
 
 function formatNextRun({ paused, nextAtMs }: ScheduleView): string {
   if (paused) return 'paused';
-  return nextAtMs === undefined ? 'never' : formatLocalTime(nextAtMs);
+  return nextAtMs === undefined ? 'never' : formatTimeWithOffset(nextAtMs);
 }
 
 function formatCommand({ task, job, redacted, owner }: ScheduleView): string {

@@ -95,6 +95,7 @@ export function serviceCases(fixture: () => Fixture): void {
       await see('Exit code 3', '.explanation');
       await press('Schedules');
       await see('nightly Failing View the failed run failed', '.list-page');
+      await see('1 Jan 00:00 UTC', '[data-label="Next run"]');
       await expectAccessible(opened);
       await call('cron.remove', { name: 'nightly' });
 

@@ -6,6 +6,7 @@
 import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { formatDuration } from '../../../protocol/core/format.ts';
+import { formatLocalOffset, isLocalTimeRepeated } from '../../../protocol/core/time-zones.ts';
 import { html } from '../../ui/html.ts';
 import { clusterNowMs } from '../api/connection.ts';
 
@@ -19,23 +20,34 @@ export function startClock(): void {
 }
 
 const format = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat('en-GB', options);
-const fullFormat = format({ dateStyle: 'full', timeStyle: 'long' });
+const fullFormat = format({ dateStyle: 'full', timeStyle: 'medium' });
 const minuteFormat = format({ timeStyle: 'short' });
 const secondFormat = format({ timeStyle: 'medium' });
 const day = format({ day: 'numeric', month: 'short' });
 
+const formatFull = (atMs: number) => `${fullFormat.format(atMs)} ${formatLocalOffset(atMs)}`;
+
 export function Since({ atMs }: { atMs: number }): VNode {
   const seconds = Math.floor((nowMs.value - atMs) / 1000);
-  return html`<time title=${`Since ${fullFormat.format(atMs)}`}>${formatDuration(seconds * 1000)}</time>`;
+  return html`<time title=${`Since ${formatFull(atMs)}`}>${formatDuration(seconds * 1000)}</time>`;
 }
 
-export function Clock({ atMs, seconds }: { atMs: number; seconds?: boolean }): VNode {
-  return html`<time title=${fullFormat.format(atMs)}>${formatTime(atMs, seconds)}</time>`;
+interface ClockProps {
+  readonly atMs: number;
+  readonly seconds?: boolean;
+  /** Adds the browser's offset, for a time that stands beside the name of a zone. */
+  readonly offset?: boolean;
+}
+
+export function Clock({ atMs, seconds, offset }: ClockProps): VNode {
+  return html`<time title=${formatFull(atMs)}>${formatTime(atMs, seconds, offset)}</time>`;
 }
 
 /** Formats a time as `14:31`, preceded by the date unless that is today. */
-export function formatTime(atMs: number, withSeconds = false): string {
-  const time = (withSeconds ? secondFormat : minuteFormat).format(atMs);
+export function formatTime(atMs: number, withSeconds = false, withOffset = false): string {
+  const clock = (withSeconds ? secondFormat : minuteFormat).format(atMs);
+  const time =
+    withOffset || isLocalTimeRepeated(atMs) ? `${clock} ${formatLocalOffset(atMs)}` : clock;
   const isToday = new Date(atMs).toDateString() === new Date(clusterNowMs()).toDateString();
   return isToday ? time : `${day.format(atMs)} ${time}`;
 }

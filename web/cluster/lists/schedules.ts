@@ -38,7 +38,7 @@ function toRow(view: ScheduleView): ListRow {
   const { id, name, owner, service, schedule, timeZone, lastRun, lastSkipped, nextAtMs } = view;
   const state = assess(view);
   const showTime = (atMs: number | undefined) =>
-    atMs === undefined ? '–' : html`<${Clock} atMs=${atMs} />`;
+    atMs === undefined ? '–' : html`<${Clock} atMs=${atMs} offset />`;
   const run =
     lastRun &&
     html`<a data-row href=${buildHref('task', lastRun.taskId)}><${StateLabel} state=${lastRun.state} />, ${showTime(lastRun.dueAtMs)}</a>`;
