@@ -29,7 +29,7 @@ export function addCompletion(program: Command, deps: CommandDeps): void {
     .addHelpText(
       'after',
       `
-Tasks, queues, agents and znode paths are read from the current cluster; if it is unreachable, they are not completed.
+Tasks, roles, agents and znode paths are read from the current cluster; if it is unreachable, they are not completed.
 
 Examples:
   mesozoo completion bash > ~/.local/share/bash-completion/completions/mesozoo

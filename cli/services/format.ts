@@ -135,7 +135,7 @@ export function formatStatus(status: ServiceStatus, nowMs: number, coloured: boo
   const perAgent = status.count === 'per-agent' ? ', one per agent' : '';
   const lastGood = stableVersion === version ? '' : ` (last good: ${stableVersion ?? 'none'})`;
   const rows: [string, string][] = [
-    ['service', `${name} (user ${status.owner}, queue ${status.queue})`],
+    ['service', `${name} (user ${status.owner}, role ${status.queue})`],
     ['state', `${formatState(status.state)}; ${formatReadiness(status)}${perAgent}`],
     ['version', `${version}${lastGood}`],
   ];

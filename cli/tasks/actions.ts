@@ -81,7 +81,7 @@ export function addTaskAction<Options>(
       'select by state; with an array, select its elements',
       collectStates,
     )
-    .option('--queue <queue>', 'select the tasks in this queue')
+    .option('--queue <queue>', 'select the tasks in this role')
     .option('-u, --user <owner>', 'select the tasks of this user')
     .option('--agent <agent>', 'select the tasks on this agent')
     .option(

@@ -24,10 +24,10 @@ test('renders a single printed frame', () => {
     agent-1   active       █····················      1/64  █····················        1G/256G      2
     agent-2   active       █····················      2/64  █····················        2G/256G      1
 
-    QUEUE      WAITING   RUNNING      CPUS      MEMORY   SUCCESS    WAIT
+    ROLE       WAITING   RUNNING      CPUS      MEMORY   SUCCESS    WAIT
     default          0         0         0      64 MiB         -       -
 
-    TASK  NAME      QUEUE    STATE              AGE   CPUS  AGENT
+    TASK  NAME      ROLE     STATE              AGE   CPUS  AGENT
     1     report-0  default  queued            0.0s    0.1
     2     report-1  default  running           1.0s    0.1
     3     report-2  default  queued            2.0s    0.1"
@@ -72,7 +72,7 @@ describe('a frame exactly fills its screen', () => {
     const shown = lines.filter((line) => line.startsWith('agent-')).length;
     expect(shown + Number(more[0])).toBe(200);
     // Every section is visible.
-    for (const title of [/^CPUs /, /^AGENT /, /^FRAMEWORK /, /^QUEUE /, /^TASK /])
+    for (const title of [/^CPUs /, /^AGENT /, /^FRAMEWORK /, /^ROLE /, /^TASK /])
       expect(lines.some((line) => title.test(line))).toBe(true);
   });
 });
@@ -144,6 +144,6 @@ describe('the order', () => {
     const given = {
       metrics: { ...metrics([]), queues: { ...queues, b: { ...queues.b!, waiting: 9 } } },
     };
-    expect(ids({ queueOrder }, 'QUEUE', given).map((name) => name.trim())).toEqual(expected);
+    expect(ids({ queueOrder }, 'ROLE', given).map((name) => name.trim())).toEqual(expected);
   });
 });

@@ -201,7 +201,7 @@ export function buildQueueSection(
   return {
     ...renderGrid(
       [
-        { title: 'QUEUE', width: name, text: (row) => row.name },
+        { title: 'ROLE', width: name, text: (row) => row.name },
         { title: 'WAITING', width: 8, ...right, text: (row) => String(row.waiting) },
         { title: 'RUNNING', width: 8, ...right, text: (row) => String(row.running) },
         { title: 'CPUS', width: 8, ...right, text: (row) => formatNumber(row.allocatedCpus, 2) },
@@ -247,7 +247,7 @@ export function buildTaskSection(
   const cells: Cell<TaskView>[] = [
     { title: 'TASK', width: id, text: formatTaskNumber },
     { title: 'NAME', width: name, text: (task) => task.name },
-    { title: 'QUEUE', width: queue, text: (task) => task.request.queue },
+    { title: 'ROLE', width: queue, text: (task) => task.request.queue },
     {
       title: 'STATE',
       width: 12,

@@ -72,7 +72,7 @@ export const keysHelp: readonly (readonly [key: string, description: string])[] 
   ['t', 'filter tasks: waiting and running, waiting, running, all'],
   ['s', 'sort tasks: oldest or newest first'],
   ['a', 'sort agents by id, cpus, memory or tasks'],
-  ['u', 'sort queues by waiting, running, cpus or name'],
+  ['u', 'sort roles by waiting, running, cpus or name'],
   ['+ -', 'refresh less or more often'],
   ['?', 'show this help'],
 ];

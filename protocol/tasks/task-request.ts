@@ -256,7 +256,7 @@ export const submitRequest = z
       .string()
       .regex(
         /^[A-Za-z0-9][A-Za-z0-9._/-]{0,127}$/,
-        'a queue: letters, digits, ".", "_", "/" and "-", at most 128',
+        'a role: letters, digits, ".", "_", "/" and "-", at most 128',
       )
       .refine(
         (name) => validateRoleName(name) === undefined,
@@ -269,7 +269,7 @@ export const submitRequest = z
       .min(-1_000_000)
       .max(1_000_000)
       .default(0)
-      .describe('Within a queue, higher priorities run first; above 0 only for its managers'),
+      .describe('Within a role, higher priorities run first; above 0 only for its managers'),
     constraints: constraints.describe(
       "Conditions on the agent's attributes, hostname or agentId; all must hold. Each may also be a rule of `--where`, such as `rack=r1`",
     ),

@@ -188,7 +188,7 @@ export const taskFilter = {
     .optional()
     .describe('Only tasks in these states; default: all'),
   name: namePattern.optional().describe('Only tasks with this name; may contain `*` and `?`'),
-  queue: z.string().optional().describe('Only tasks in this queue'),
+  queue: z.string().optional().describe('Only tasks in this role'),
   agentId: z.string().optional().describe('Only tasks whose last attempt is on this agent'),
   owner: z.string().optional().describe('Only tasks of this owner'),
   numbers: z

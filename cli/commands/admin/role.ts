@@ -27,7 +27,7 @@ type SetOptions = Partial<
 export function addRole(program: Command, deps: CommandDeps): void {
   const role = program
     .command('role')
-    .description('manage roles (queues) and their quotas')
+    .description('manage roles, which --queue names, and their quotas')
     .addHelpText(
       'after',
       `

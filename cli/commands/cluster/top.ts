@@ -20,13 +20,13 @@ const INTERVAL_SECONDS = { least: 0.2, most: 3600 };
 export function addTop(program: Command, deps: CommandDeps): void {
   const command = program
     .command('top')
-    .description('show a live view of agents, queues, tasks and rates')
+    .description('show a live view of agents, roles, tasks and rates')
     .option('-i, --interval <time>', 'refresh interval (default: 1s)', parseInterval)
     .option('--once', 'print one frame and exit (the default without a terminal)')
     .addHelpText(
       'after',
       `
-Keys: q quits, space pauses, t filters tasks, s, a and u sort tasks, agents and queues, ? shows all keys.
+Keys: q quits, space pauses, t filters tasks, s, a and u sort tasks, agents and roles, ? shows all keys.
 Bars: █ used, ▓ used by revocable tasks, ▒ allocated but unused, · free.
 
 Examples:

@@ -40,7 +40,7 @@ export interface ChangeOptions extends HostOptions {
 export function addChange(program: Command, deps: CommandDeps): void {
   const command = addTaskAction(program, deps, {
     name: 'change',
-    description: 'change the queue, priority, resources or times of waiting tasks',
+    description: 'change the role, priority, resources or times of waiting tasks',
     fields: async (options: ChangeOptions, { connection }) => {
       const changes = await buildChanges(options, connection);
       if (changes !== undefined) return { changes };
@@ -68,10 +68,10 @@ export function addChangeOptions(command: Command): Command {
     text === 'none' ? text : read(text);
   command
     .optionsGroup('Changes:')
-    .option('--to-queue <queue>', 'move to this queue')
+    .option('--to-queue <queue>', 'move to this role')
     .option(
       '--priority <number>',
-      'higher goes first in the queue; above 0 only for managers',
+      'higher goes first in its role; above 0 only for managers',
       parseInteger,
     )
     .option('-c, --cpus <number>', 'number of CPUs', parseNumber)

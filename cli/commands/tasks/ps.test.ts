@@ -47,7 +47,7 @@ describe('ps', () => {
 
   test('-o wide adds users, queues, resources, attempts and ids', async () => {
     expect((await runPs(tasks, '-o', 'wide')).map(joinCells)).toEqual([
-      'TASK|NAME|USER|STATE|AGENT|AGE|TIME|QUEUE|CPUS|MEM|ATTEMPTS|USED|ID|DETAILS',
+      'TASK|NAME|USER|STATE|AGENT|AGE|TIME|ROLE|CPUS|MEM|ATTEMPTS|USED|ID|DETAILS',
       '1|first|local|failed|agent-1|AGE|1.2s|default|0.1|32 MiB|2|-|a|exit code 3',
       '2|later|local|queued|-|AGE|-|default|0.1|32 MiB|0|-|b|-',
     ]);

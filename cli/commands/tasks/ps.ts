@@ -83,7 +83,7 @@ const WIDE_FIELDS = [...FIELDS, 'request.queue', 'request.resources'] as const;
 type Row = TaskWith<(typeof FIELDS)[number]>;
 
 const WIDE_COLUMNS: readonly Column<TaskWith<(typeof WIDE_FIELDS)[number]>>[] = [
-  { title: 'QUEUE', value: (task) => task.request.queue },
+  { title: 'ROLE', value: (task) => task.request.queue },
   { title: 'CPUS', align: 'right', value: (task) => getAllocation(task).cpus },
   { title: 'MEM', align: 'right', value: formatAllocatedMemory },
   { title: 'ATTEMPTS', align: 'right', value: (task) => task.attempts },
@@ -112,7 +112,7 @@ export function addPs(program: Command, deps: CommandDeps): void {
     )
     .option('--key <key>', 'only the task with this idempotency key, even if ended')
     .option('--label <NAME=VALUE>', 'only tasks with this label (repeatable)', collectLabels)
-    .option('--queue <queue>', 'only tasks in this queue')
+    .option('--queue <queue>', 'only tasks in this role')
     .option('--agent <agent>', 'only tasks whose last attempt is on this agent')
     .option('--user <owner>', 'only tasks of this user')
     .option(
@@ -125,7 +125,7 @@ export function addPs(program: Command, deps: CommandDeps): void {
     .addOption(
       new Option(
         '-o, --output <format>',
-        'wide: also show ids, queues, resources and attempts',
+        'wide: also show ids, roles, resources and attempts',
       ).choices(['wide']),
     )
     .addHelpText(

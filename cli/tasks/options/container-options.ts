@@ -21,7 +21,7 @@ export function addContainerOptions(command: Command): void {
     .option('--sandbox', "isolate the task: it sees only the host's programs and your directory")
     .option(
       '--mount <path[:target][:ro]>',
-      'mount a directory or file into the container or sandbox',
+      'mount a directory or file into a task with --image or --sandbox',
       collectMounts,
     )
     .option('--network <name>', 'host or none; with --image also bridge (default: host)')

@@ -111,10 +111,10 @@ export function addSubmitOptions(command: Command, deps: CommandDeps): Command {
       ).conflicts(['detach', 'lease', 'key']),
     )
     .option('--singleton', 'never run at the same time as another task of this name')
-    .option('-q, --queue <queue>', 'queue to submit to (default: "default")')
+    .option('-q, --queue <queue>', 'the role to submit to (default: "default")')
     .option(
       '--priority <number>',
-      'higher goes first in the queue; above 0 only for managers',
+      'higher goes first in its role; above 0 only for managers',
       parseInteger,
     );
   addRetryOptions(addThrottleOption(command))
@@ -128,7 +128,7 @@ export function addSubmitOptions(command: Command, deps: CommandDeps): Command {
       '--revocable',
       'may start on cpus that other tasks leave idle; requeued if it is evicted',
     )
-    .option('--no-revocable', 'wait for cpus of its own, even if the queue is revocable');
+    .option('--no-revocable', 'wait for cpus of its own, even if its role is revocable');
   addStopOptions(command).option(
     '--notify <url>',
     'POST the result to this URL as JSON; the URL is kept secret',

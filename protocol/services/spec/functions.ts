@@ -24,7 +24,7 @@ export const functionFields = {
     ),
 };
 
-const OWN_NODE = "a worker runs on its agent's Node, outside containers and sandboxes";
+const OWN_NODE = "a worker runs on its agent's Node, without a container or bubblewrap isolation";
 /** Why each of these fields cannot stand beside `functions`. */
 const conflicts = {
   command: 'a worker runs its functions instead',

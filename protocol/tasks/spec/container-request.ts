@@ -48,7 +48,7 @@ export const containerRequestFields = {
     })
     .optional()
     .describe(
-      'With image or sandbox: `network` (host, none) and `mounts`. With image only: the bridge network, ports to `publish` on $PORT0, $PORT1, …, `entrypoint`, `pull`, `privileged`, and `parameters` of `docker run`',
+      'With `image` or `sandbox`: `network` (host, none) and `mounts`. With `image` only: the bridge network, ports to `publish` on $PORT0, $PORT1, …, `entrypoint`, `pull`, `privileged`, and `parameters` of `docker run`',
     ),
 };
 export type ContainerRequest = z.output<z.ZodObject<typeof containerRequestFields>>;
@@ -69,7 +69,7 @@ export function validateContainerRequest(request: ContainerRequest): string | un
   const unsupported = Object.entries(imageFields).find(([, value]) => value !== undefined);
   if (unsupported !== undefined) return `container.${unsupported[0]}: only with an image`;
   return network !== undefined && hasOwnPorts
-    ? 'container.network: a sandbox supports only host or none'
+    ? 'container.network: bubblewrap isolation supports only host or none'
     : undefined;
 }
 
@@ -141,7 +141,7 @@ export function containerConstraints({ image, sandbox }: ContainerRequest): Cons
           attribute: 'sandbox',
           equals: 'yes',
           requirement: 'runtime',
-          because: 'it has no bubblewrap to make a sandbox',
+          because: 'it has no bubblewrap',
         },
       ]
     : [];

@@ -29,7 +29,7 @@ const isIsolated = (launched: Launched) => {
 const CAPABILITIES =
   'run an image with the docker parameters cap-drop and cap-add, or run as an account other than root';
 const NAMESPACES =
-  'a task has its own namespaces exactly if it has an image or a sandbox; the docker parameters pid and ipc share those of the host';
+  'a task has its own namespaces exactly if it has an image or bubblewrap isolation; the docker parameters pid and ipc share those of the host';
 const REGISTRY_LOGIN: Refusal = { text: 'the agent pulls images: run docker login on its host' };
 const VOLUME_SOURCE: Refusal = {
   text: 'a volume is a path on the host or in the sandbox, or a Docker volume: use one of those',
