@@ -46,6 +46,9 @@ export interface BuiltSource {
 /** Returns undefined for an object that the reader lacks. */
 export type ObjectReader = (hash: ObjectHash) => Uint8Array | undefined;
 
+export type DirectoryReading =
+  { readonly entries: readonly Entry[] } | { readonly missing: readonly ObjectHash[] };
+
 const DIRECTORY_MODE = 0o755;
 /**
  * A listing with at least this many entries ends after a name whose hash begins with a byte below 4.
@@ -97,16 +100,26 @@ export function splitIntoChunks(data: Uint8Array): Uint8Array[] {
 }
 
 /** Returns the entries of a directory, or else the objects that are needed first. Throws BAD_REQUEST. */
-export function readDirectory(
+export function readDirectory(hash: ObjectHash, read: ObjectReader): DirectoryReading {
+  const steps = readDirectoryInSteps(hash, read);
+  for (;;) {
+    const step = steps.next();
+    if (step.done) return step.value;
+  }
+}
+
+/** Like `readDirectory`, but yields before each listing of a large directory. */
+export function* readDirectoryInSteps(
   hash: ObjectHash,
   read: ObjectReader,
-): { readonly entries: readonly Entry[] } | { readonly missing: readonly ObjectHash[] } {
+): Generator<void, DirectoryReading> {
   const object = read(hash);
   if (object === undefined) return { missing: [hash] };
   if (object[0] !== objectTypes.index) return { entries: decodeListing(object) };
   const entries: Entry[] = [];
   const missing: ObjectHash[] = [];
   for (const part of listReferences(object)) {
+    yield;
     const listing = read(part);
     if (listing === undefined) {
       missing.push(part);

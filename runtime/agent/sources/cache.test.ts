@@ -12,11 +12,10 @@ async function fillCache(bytesMax: number, names: readonly string[]): Promise<So
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const cache = new SourceCache(directory, bytesMax);
   for (const name of names) {
-    await cache.write(`${name}.objects`, '');
-    await cache.write(
-      `${name}.manifest`,
-      encodeHeader({ copyBytes: 0, packs: [`${name}.objects`] }),
-    );
+    await cache.write(`${name}.objects`, []);
+    await cache.write(`${name}.manifest`, [
+      Buffer.from(encodeHeader({ copyBytes: 0, packs: [`${name}.objects`] })),
+    ]);
   }
   return cache;
 }

@@ -124,12 +124,15 @@ export class SourceCache {
     this.insert(name, statSync(this.getPath(name)).size);
   }
 
-  async write(name: string, content: Uint8Array | string): Promise<void> {
+  async write(name: string, parts: readonly Uint8Array[]): Promise<void> {
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0);
     await using partial = this.createPartial();
-    this.requireSpace(content.length);
+    this.requireSpace(bytes);
     await using file = await open(this.getPath(partial.name), 'wx');
     await file.chmod(0o644);
-    await file.writeFile(content);
+    const { bytesWritten } = await file.writev(parts);
+    // A short write does not say why, but the next one does.
+    if (bytesWritten < bytes) await file.writeFile(Buffer.concat(parts).subarray(bytesWritten));
     await file.datasync();
     this.commit(partial.name, name);
   }

@@ -1,5 +1,5 @@
 /** Fetches the objects of a source that the cache lacks, and writes the source's manifest. */
-import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as pause } from 'node:timers/promises';
 import { decompressBatch, hashObject } from '#actors/shared/source-batches.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
@@ -13,16 +13,16 @@ import {
   type ObjectHash,
   toBytes,
 } from '#protocol/sources/objects.ts';
-import { readDirectory } from '#protocol/sources/tree.ts';
+import { readDirectoryInSteps } from '#protocol/sources/tree.ts';
 import { countMovedBytes } from '../../process/v8-flags.ts';
 import { getFileName, type SourceCache } from './cache.ts';
 import { encodeHeader, encodeManifestEntry, type ManifestEntry } from './manifest.ts';
 import { ObjectPacks } from './object-packs.ts';
+import { isSliceOver, runInSlices, waitForSlice } from './time-slices.ts';
 
 const REQUESTS_AT_ONCE = 4;
 const RETRY_MS = 250;
 const BLOCK_BYTES = 4096;
-const SLICE_ENTRIES = 2_000;
 /** An object's first byte is its type. */
 const CHUNK_PREFIX_BYTES = 1;
 
@@ -33,6 +33,15 @@ export type ObjectRequester = (
 ) => Promise<CallReply<'agent.request.source'>>;
 
 type Item = { readonly path: string; readonly entry: Entry };
+/** The entries of each directory, by its hash. */
+type Tree = ReadonlyMap<ObjectHash, readonly Entry[]>;
+
+interface EncodedEntries {
+  readonly parts: readonly Uint8Array[];
+  readonly copyBytes: number;
+  /** The numbers by which the entries refer to their packs. */
+  readonly positions: ReadonlyMap<string, number>;
+}
 
 export function getSourceManifest({ owner, id }: Pick<LaunchSource, 'owner' | 'id'>): string {
   return getFileName(owner, `source-${id}`, 'manifest');
@@ -62,41 +71,42 @@ export class SourceFetch {
   async run(): Promise<void> {
     using packs = this.packs;
     await packs.load();
-    const items = await this.fetchDirectories();
+    const items = await runInSlices(listByPath(await this.fetchDirectories(), this.source.id));
     await this.fetchChunks(items);
-    await packs.flush();
-    await this.cache.write(getSourceManifest(this.source), await this.buildManifest(items));
+    const [, { parts, copyBytes, positions }] = await Promise.all([
+      packs.flush(),
+      this.encodeEntries(items),
+    ]);
+    // The packs of the directories are listed too, so that they stay for the next version.
+    const names = new Set([...positions.keys(), ...packs.listUsed()]);
+    const header = Buffer.from(encodeHeader({ copyBytes, packs: [...names] }));
+    await this.cache.write(getSourceManifest(this.source), [header, ...parts]);
   }
 
   /** Takes one round trip for each level of directories that has changed. */
-  private async fetchDirectories(): Promise<Item[]> {
-    const items: Item[] = [];
+  private async fetchDirectories(): Promise<Tree> {
+    const tree = new Map<ObjectHash, readonly Entry[]>();
     const received = new Map<ObjectHash, Uint8Array>();
     const read = (hash: ObjectHash) => received.get(hash) ?? this.packs.read(hash);
-    let pending = [{ prefix: '', hash: this.source.id }];
-    for (let sliceEnd = SLICE_ENTRIES; pending.length > 0;) {
-      const next: typeof pending = [];
+    for (let pending = new Set([this.source.id]); pending.size > 0;) {
+      const incomplete = new Set<ObjectHash>();
       const missing = new Set<ObjectHash>();
-      for (const directory of pending) {
-        const found = readDirectory(directory.hash, read);
+      // The iteration also visits what it adds.
+      for (const hash of pending) {
+        if (tree.has(hash)) continue;
+        const found = await runInSlices(readDirectoryInSteps(hash, read));
         if ('missing' in found) {
-          for (const hash of found.missing) missing.add(hash);
-          next.push(directory);
+          for (const one of found.missing) missing.add(one);
+          incomplete.add(hash);
           continue;
         }
-        for (const entry of found.entries) {
-          const path = directory.prefix + entry.name;
-          items.push({ path, entry });
-          if (entry.kind === 'directory') next.push({ prefix: `${path}/`, hash: entry.hash });
-        }
-        if (items.length < sliceEnd) continue;
-        sliceEnd = items.length + SLICE_ENTRIES;
-        await nextTurn();
+        tree.set(hash, found.entries);
+        for (const entry of found.entries) if (entry.kind === 'directory') pending.add(entry.hash);
       }
       await this.fetchObjects([...missing], (hash, object) => received.set(hash, object));
-      pending = next;
+      pending = incomplete;
     }
-    return items;
+    return tree;
   }
 
   private async fetchChunks(items: readonly Item[]): Promise<void> {
@@ -104,7 +114,8 @@ export class SourceFetch {
     const requested = new Set<ObjectHash>();
     let roomBytes = 0;
     // Clients upload in this order, so the master can return their batches as they are.
-    for (const { entry } of items.toSorted((a, b) => (a.path < b.path ? -1 : 1))) {
+    for (const { entry } of items) {
+      while (isSliceOver()) await waitForSlice();
       if (entry.kind !== 'file') continue;
       for (const [index, hash] of entry.chunks.entries()) {
         if (requested.has(hash) || this.packs.find(hash) !== undefined) continue;
@@ -148,9 +159,8 @@ export class SourceFetch {
       this.signal.throwIfAborted();
       try {
         const { batch } = await this.request(this.source, encodeHashes(hashes));
-        const objects = decompressBatch(toBytes(batch), 'zstd');
-        if (objects.length > 0 && objects.every((one, at) => hashObject(one) === hashes[at]))
-          return objects;
+        const objects = await runInSlices(openBatch(toBytes(batch), hashes));
+        if (objects.length > 0) return objects;
       } catch (error) {
         if (!(error instanceof MesozooError)) throw error;
         if (error.code === 'NO_SOURCE' || error.code === 'NOT_ALLOWED') throw error;
@@ -159,7 +169,7 @@ export class SourceFetch {
     }
   }
 
-  private async buildManifest(items: readonly Item[]): Promise<string> {
+  private async encodeEntries(items: readonly Item[]): Promise<EncodedEntries> {
     const positions = new Map<string, number>();
     const locate = (hash: ObjectHash) => {
       const { pack, offset, length } = this.packs.find(hash)!;
@@ -175,15 +185,49 @@ export class SourceFetch {
       const { mode, chunks } = entry;
       return { ...common, mode, detail: chunks.map(locate).join(' '), digest: chunks.join() };
     };
-    const lines: string[] = [];
-    for (const item of items)
-      if (lines.push(encodeManifestEntry(describe(item))) % SLICE_ENTRIES === 0) await nextTurn();
-    // The packs of the directories are listed too, so that they stay for the next version.
-    const packs = new Set([...positions.keys(), ...this.packs.listUsed()]);
-    const copyBytes = items.reduce(
-      (sum, { entry }) => sum + BLOCK_BYTES + (entry.kind === 'file' ? entry.size : 0),
-      0,
-    );
-    return encodeHeader({ copyBytes, packs: [...packs] }) + lines.join('');
+    const parts: Uint8Array[] = [];
+    let [text, copyBytes] = ['', 0];
+    for (const item of items) {
+      text += encodeManifestEntry(describe(item));
+      copyBytes += BLOCK_BYTES + (item.entry.kind === 'file' ? item.entry.size : 0);
+      if (!isSliceOver()) continue;
+      parts.push(Buffer.from(text));
+      text = '';
+      while (isSliceOver()) await waitForSlice();
+    }
+    return { parts: [...parts, Buffer.from(text)], copyBytes, positions };
   }
+}
+
+/** Returns no objects if one of them is wrong. */
+function* openBatch(
+  batch: Uint8Array,
+  hashes: readonly ObjectHash[],
+): Generator<void, Uint8Array[]> {
+  const objects = decompressBatch(batch, 'zstd');
+  for (const [at, object] of objects.entries()) {
+    yield;
+    if (hashObject(object) !== hashes[at]) return [];
+  }
+  return objects;
+}
+
+/** Returns the files in the order of their paths, and each directory before its contents. */
+function* listByPath(tree: Tree, root: ObjectHash): Generator<void, Item[]> {
+  const items: Item[] = [];
+  const toKey = ({ kind, name }: Entry) => (kind === 'directory' ? `${name}/` : name);
+  const enter = (prefix: string, hash: ObjectHash) => {
+    // A listing has nearly this order already, so even a large one takes little time.
+    const entries = tree.get(hash)!.toSorted((a, b) => (toKey(a) < toKey(b) ? -1 : 1));
+    return { prefix, entries: entries.values() };
+  };
+  for (const levels = [enter('', root)]; levels.length > 0;) {
+    const { prefix, entries } = levels.at(-1)!;
+    const entry = entries.next().value;
+    if (entry === undefined) levels.pop();
+    else items.push({ path: prefix + entry.name, entry });
+    if (entry?.kind === 'directory') levels.push(enter(`${prefix}${entry.name}/`, entry.hash));
+    yield;
+  }
+  return items;
 }

@@ -2,7 +2,6 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { tryRead } from '../../basics/try-read.ts';
 import type { SourceCache } from './cache.ts';
@@ -12,6 +11,7 @@ import {
   type ManifestEntry,
   parseManifest,
 } from './manifest.ts';
+import { isSliceOver, waitForSlice } from './time-slices.ts';
 
 const DEFAULT_PATTERNS = [
   ...[
@@ -37,7 +37,6 @@ const PACKAGE_STAND_IN = `raise ImportError(
 `;
 const PROGRAM_STAND_IN = `throw new Error("mesozoo: install saw only a stand-in for this program. Name it among the install's inputs");
 `;
-const SLICE_MS = 10;
 
 export interface InstallInputs {
   /** Differs whenever the install would see other files. */
@@ -59,7 +58,7 @@ export async function selectInputs(
   );
   const { all, inputs } = await matchEntries(entries, patterns);
   const read = (entry: ManifestEntry) => readBeginning(cache, header.packs, entry);
-  const selected = new Map([...findStandIns(all, inputs, read), ...inputs]);
+  const selected = new Map([...(await findStandIns(all, inputs, read)), ...inputs]);
   for (const path of [...selected.keys()])
     for (let above = dirname(path); above !== '.' && !selected.has(above); above = dirname(above))
       selected.set(above, all.get(above)!);
@@ -94,7 +93,6 @@ async function matchEntries(
     return { text, names: written ? [...names, '**'] : names, hasMatched: !written };
   });
   const [all, inputs] = [new Map(), new Map()] as [Entries, Entries];
-  let sliceEndMs = performance.now() + SLICE_MS;
   for (const entry of entries) {
     all.set(entry.path, entry);
     const names = entry.path.split('/');
@@ -103,9 +101,7 @@ async function matchEntries(
       pattern.hasMatched = true;
       inputs.set(entry.path, entry);
     }
-    if (performance.now() < sliceEndMs) continue;
-    await nextTurn();
-    sliceEndMs = performance.now() + SLICE_MS;
+    while (isSliceOver()) await waitForSlice();
   }
   const unmatched = patterns.find(({ hasMatched }) => !hasMatched);
   if (unmatched === undefined) return { all, inputs };
@@ -149,11 +145,11 @@ function matchesWildcards(
  * Package managers link a project's own packages and programs only if their files exist. Stand-ins
  * take their place, so that an edit of those files needs no new install.
  */
-function findStandIns(
+async function findStandIns(
   all: Entries,
   inputs: Entries,
   read: (entry: ManifestEntry) => string,
-): Entries {
+): Promise<Entries> {
   const standIns: Entries = new Map();
   const add = (entry: ManifestEntry, detail: string) => {
     if (entry.kind !== 'directory')
@@ -162,6 +158,7 @@ function findStandIns(
   const isProject = (names: readonly string[]) =>
     ['pyproject.toml', 'setup.py'].some((file) => inputs.has([...names, file].join('/')));
   for (const [path, entry] of all) {
+    while (isSliceOver()) await waitForSlice();
     const name = basename(path);
     if (name === 'package.json' && inputs.has(path))
       for (const relative of listPrograms(read(entry))) {

@@ -5,12 +5,12 @@
  */
 import { randomUUID } from 'node:crypto';
 import { statSync } from 'node:fs';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { hashObject } from '#actors/shared/source-batches.ts';
 import { MIB } from '#protocol/core/units.ts';
 import { HASH_BYTES, type ObjectHash } from '#protocol/sources/objects.ts';
 import { tryRead } from '../../basics/try-read.ts';
 import { getFileName, type Pins, type SourceCache } from './cache.ts';
+import { isSliceOver, waitForSlice } from './time-slices.ts';
 
 /** An interrupted fetch loses at most two packs. */
 const PACK_BYTES = 8 * MIB;
@@ -18,7 +18,8 @@ const NUMBER_BYTES = 4;
 const INDEX_ENTRY_BYTES = HASH_BYTES + NUMBER_BYTES;
 /** Limits the memory of a fetch. It receives again what is only in the packs that were used earlier. */
 const INDEXED_OBJECTS_MAX = 300_000;
-const SLICE_OBJECTS = 5_000;
+/** Small objects would make a pack whose index takes long to read and to write. */
+const PACK_OBJECTS = 4_096;
 
 export interface ObjectLocation {
   readonly pack: string;
@@ -45,13 +46,10 @@ export class ObjectPacks implements Disposable {
 
   /** Reads the indexes of the owner's packs. One that cannot be read counts as empty. */
   async load(): Promise<void> {
-    let sliceEnd = SLICE_OBJECTS;
     for (const pack of this.cache.listObjectPacks(this.owner)) {
       if (this.locations.size >= INDEXED_OBJECTS_MAX) return;
       tryRead(() => this.loadIndex(pack));
-      if (this.locations.size < sliceEnd) continue;
-      sliceEnd = this.locations.size + SLICE_OBJECTS;
-      await nextTurn();
+      while (isSliceOver()) await waitForSlice();
     }
   }
 
@@ -79,7 +77,7 @@ export class ObjectPacks implements Disposable {
     this.locations.set(hash, { pack, offset, length: object.length });
     unwritten.objects.set(hash, object);
     unwritten.bytes += object.length;
-    if (unwritten.bytes < PACK_BYTES) return;
+    if (unwritten.bytes < PACK_BYTES && unwritten.objects.size < PACK_OBJECTS) return;
     const earlier = this.written;
     // A failure stays in `written`, where the next pack or the last `flush` awaits it.
     this.flush().catch(() => undefined);
@@ -96,7 +94,7 @@ export class ObjectPacks implements Disposable {
     for (const [hash, { length }] of objects)
       at = index.writeUInt32BE(length, at + index.write(hash, at, 'hex'));
     index.writeUInt32BE(objects.size, at);
-    const content = Buffer.concat([...objects.values(), index]);
+    const content = [...objects.values(), index];
     this.written = this.written.then(() => this.cache.write(pack, content));
     return this.written;
   }

@@ -57,6 +57,17 @@ test("only the objects that an owner's cache lacks are fetched, once for all tas
   expect(host.served).toHaveLength(55);
 });
 
+test('chunks are asked for in the order of their paths, also in large and repeated directories', async () => {
+  const host = openHost();
+  const many = Array.from({ length: 300 }, (_, at) => `many/${at}`);
+  const paths = ['a/b', 'a-b', 'a.b/c', 'a0', ...many].sort();
+  const files = Object.fromEntries(paths.map((path) => [path, path]));
+  const id = host.upload({ ...files, 'twin/b': 'a/b' });
+  expect((await host.run(id, 'cat twin/b; ls many | wc -l')).output).toBe('a/b300\n');
+  const chunks = paths.map((path) => hash('sha256', `\0${path}`));
+  expect(host.served.slice(-paths.length)).toEqual(chunks);
+});
+
 test('a fetch outlasts a failover and wrong bytes, but not a lost source', async () => {
   const host = openHost();
   const faults = ['UNAVAILABLE', 'wrong', 'TIMEOUT'] as const;
