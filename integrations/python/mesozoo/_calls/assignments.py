@@ -1,4 +1,4 @@
-"""Tells which variables of the user's own modules the program has set since their import.
+"""Tells which variables of the user's own modules the program has changed since their import.
 
 The others must not be sent: `DEVICE = find_gpu()` is meant for the host that imports the module.
 Python keeps no record of assignments, so this reads the sources.
@@ -9,21 +9,23 @@ import linecache
 import sys
 import warnings
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from itertools import chain
 from types import ModuleType
 
+from .._host.rebuilding import Deleted
 from .modules import list_sources
 from .pickling import is_scalar
-from .script import read_source
+from .script import find_deleted, list_bound, read_source
 
 # It needs cloudpickle.
 lazy from .._host.definitions import find_name, is_definition
 
 _MUTATORS = frozenset(
-    "add append clear discard extend insert pop remove setdefault update __setitem__".split()
+    "add append extend insert setdefault update __setitem__ clear difference_update discard"
+    " intersection_update pop popitem popleft remove __delitem__".split()
 )
 
 
@@ -41,6 +43,11 @@ class Source:
         self.definitions: set[str] = set()
         # The variables that the top level binds only once, to a literal.
         self.literals: dict[str, object] = {}
+        # By a class's qualified name, or "": the names that its body binds, and whether it always
+        # does. If one of those is missing, the program has deleted it.
+        self.bound: dict[str, dict[str, bool]] = {}
+        # The variables and attributes that it deletes anywhere.
+        self.deleted: set[str] = set()
         # The changed names that may be those of another module, and those that paths begin with.
         self.foreign: set[str] = set()
         self.roots: set[str] = set()
@@ -53,12 +60,15 @@ class Source:
             self._visit(tree := ast.parse(text), "")
             for statement in tree.body:
                 self._record_binding(statement)
+            self._record_names(tree.body, "")
         self.called.update(self._imports[name] for name in self.called & self._imports.keys())
         self.foreign.update(self._imports[name] for name in self.roots & self._imports.keys())
 
     def _visit(self, node: ast.AST, function: str) -> None:
         changed: list[str] = []
         self._record_call(node, function)
+        if deleted := find_deleted(node):
+            self.deleted.add(deleted)
         match node:
             case ast.FunctionDef(name, args) | ast.AsyncFunctionDef(name, args):
                 function = function or name
@@ -70,10 +80,13 @@ class Source:
                 self._bindings[name] += 1
             case ast.Global(names):
                 changed = names
-            case ast.Attribute(ctx=ast.Store()) | ast.Subscript(ctx=ast.Store() | ast.Del()):
+            case (
+                ast.Attribute(ctx=ast.Store() | ast.Del())
+                | ast.Subscript(ctx=ast.Store() | ast.Del())
+            ):
                 changed = self._record_path(node)
             case (
-                ast.Call(ast.Name("setattr"), [owner, *_])
+                ast.Call(ast.Name("setattr" | "delattr"), [owner, *_])
                 | ast.Call(ast.Attribute(ast.Call(ast.Name("vars"), [owner]), "update"))
                 | ast.Call(ast.Attribute(ast.Attribute(owner, "__dict__"), "update"))
             ):
@@ -120,13 +133,39 @@ class Source:
                     with suppress(ValueError, TypeError):
                         self.literals[name] = ast.literal_eval(value)
 
+    def _record_names(self, body: list[ast.stmt], owner: str) -> None:
+        bound = self.bound.setdefault(owner, {})
+        for statement in body:
+            always: Sequence[ast.AST] = []
+            match statement:
+                case ast.Assign(targets):
+                    always = targets
+                case ast.AnnAssign(target, _, ast.expr()):
+                    always = [target]
+                case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.Import() | ast.ImportFrom():
+                    always = [statement]
+                case ast.ClassDef(name):
+                    always = [statement]
+                    self._record_names(statement.body, f"{owner}.{name}".lstrip("."))
+                case _:
+                    deleted = set(map(find_deleted, ast.walk(statement)))
+                    for name in list_bound([statement], []):
+                        bound[name] = bound.get(name, False) and name not in deleted
+            bound.update(dict.fromkeys(list_bound(always, []), True))
+        bound.pop("*", None)
+
 
 def _split_path(node: ast.expr) -> tuple[list[str], list[str]]:
     """Returns `c` and `b`, and `a`, for `a.b[0].c`, and nothing for an attribute of `self`."""
     names: list[str] = []
-    while isinstance(node, ast.Attribute | ast.Subscript):
-        names += [node.attr] if isinstance(node, ast.Attribute) else []
-        node = node.value
+    while True:
+        match node:
+            case ast.Attribute(node, name):
+                names.append(name)
+            case ast.Subscript(node) | ast.Call(ast.Name("vars"), [node]):
+                pass
+            case _:
+                break
     roots = [node.id] if isinstance(node, ast.Name) else []
     return ([], []) if roots == ["self"] else (names, roots)
 
@@ -142,10 +181,16 @@ class Assignments:
     def __init__(self, reached: dict[str, set[str]]) -> None:
         self._reached = reached
         self._sources = list_sources()
-        self._by_script, roots, self._called = _list_changes(tuple(_list_script_texts()))
+        changes = _list_changes(tuple(_list_script_texts()))
+        self._by_script, roots, self._called, self._deleted = changes
         main = vars(sys.modules["__main__"])
         # The objects that the script changes under a name of its own.
         self._changed_ids = {id(main[name]) for name in roots if not is_scalar(main.get(name))}
+
+    def list_deletable(self, module: str, owner: str) -> set[str]:
+        """The names that the module, or its class or function, may have had after the import."""
+        source = _parse(self._sources.texts.get(module, b""), False)
+        return self._deleted.union(source.bound.get(owner, ()))
 
     def is_set(self, module: str, owner: str, name: str, value: object) -> bool:
         """`owner` names the class or function whose attribute it is, or is empty."""
@@ -159,13 +204,15 @@ class Assignments:
         if (text := self._sources.texts.get(module)) is None:
             return False
         source = _parse(text, False)
+        if value is Deleted and source.bound.get(owner, {}).get(name):
+            return True
         changers = source.changers.get(name, set())
         # What the calls change themselves, such as a cache or a flag, belongs to each process.
         if not changers.isdisjoint(self._reached.get(module, ())):
             return False
-        if not owner and name in source.literals:
+        if value is not Deleted and not owner and name in source.literals:
             return not _is_same(value, source.literals[name])
-        if not owner and name in source.definitions:
+        if value is not Deleted and not owner and name in source.definitions:
             return find_name(value) != (module, name)
         return bool(changers - {""}) or any(one != module for one in self._find_changers(name))
 
@@ -191,11 +238,12 @@ class Assignments:
 
 
 @lru_cache(1)
-def _list_changes(texts: tuple[str, ...]) -> tuple[set[str], set[str], set[str]]:
+def _list_changes(texts: tuple[str, ...]) -> tuple[set[str], set[str], set[str], set[str]]:
     sources = [_parse(text, True) for text in texts]
     roots = {name for source in sources for name in source.roots}
     called = {name for source in sources for name in source.called}
-    return {name for source in sources for name in source.foreign}, roots, called
+    deleted = {name for source in sources for name in source.deleted}
+    return {name for source in sources for name in source.foreign}, roots, called, deleted
 
 
 def _list_script_texts() -> Iterator[str]:

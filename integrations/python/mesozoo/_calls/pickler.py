@@ -15,6 +15,9 @@ from .foreign import is_open_file, reduce_foreign
 from .modules import name_module
 from .pickling import Pickled, Shared, Stream, Style, sent_classes
 
+# By module: the variables that pickles have taken along. A worker keeps them for its next calls.
+_sent_globals: dict[str, set[str]] = {}
+
 
 class _Globals(dict[str, Any]):
     """Stands for the global variables of a module whose functions are pickled by value."""
@@ -107,6 +110,11 @@ class CallPickler(DefinitionPickler):
             self.globals_ref.setdefault(id(own), _Globals())
         base, variables = super().reduce_globals(function)
         self.variables.update(variables)
+        if type(base) is _Globals:
+            (sent := _sent_globals.setdefault(own["__name__"], set())).update(variables)
+            for name in list_names(function.__code__).globals:
+                if name in sent:
+                    variables.setdefault(name, rebuilding.Deleted)
         for name, value in variables.items():
             if type(value).__module__ == "numpy" and (reduced := reduce_foreign(value, True)):
                 variables[name] = _Variable(reduced)
@@ -122,6 +130,16 @@ class CallPickler(DefinitionPickler):
             name = getattr(obj, "__qualname__", "")
             if not self.style.script and vars(sys.modules["__main__"]).get(name) is obj:
                 self.named[name] = obj
-        if isinstance(obj, type):
-            sent_classes.add(obj)
-        return super().reducer_override(obj)
+        reduced = super().reducer_override(obj)
+        return _add_deletions(obj, reduced) if isinstance(obj, type) else reduced
+
+
+def _add_deletions(cls: type, reduced: Any) -> Any:
+    sent = sent_classes.setdefault(cls, set())
+    if reduced is NotImplemented or len(reduced) <= 2:
+        return reduced
+    create, arguments, state, *_, fill = reduced
+    sent.update(attributes := state[0])
+    if not (deleted := sorted(sent.difference(attributes))):
+        return reduced
+    return create, arguments, (fill, state, deleted), None, None, rebuilding.fill_class

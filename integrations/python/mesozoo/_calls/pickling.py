@@ -34,8 +34,8 @@ _PLAIN_BYTES = 48
 _NUMBERS = frozenset([type(None), bool, int, float])
 _SHORT_TEXT = 1024
 
-# The classes that this process has sent.
-sent_classes: weakref.WeakSet[type] = weakref.WeakSet()
+# The classes that this process has sent, and the names of all attributes that have gone with them.
+sent_classes = weakref.WeakKeyDictionary[type, set[str]]()
 
 
 class Pickled(NamedTuple):

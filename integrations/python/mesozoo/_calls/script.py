@@ -36,11 +36,13 @@ class Script:
         self._guards = [node for node in ast.walk(tree) if _is_guard(node)]
         guarded = [statement for guard in self._guards for statement in guard.body]
         # The names that are bound below the guard.
-        self.guarded_names = set(_list_bound(guarded, []))
+        self.guarded_names = set(list_bound(guarded, []))
         declared = [node.names for node in ast.walk(tree) if isinstance(node, ast.Global)]
         # Those that only an import binds.
-        self.imported_names = set(_list_bound(tree.body, guarded))
+        self.imported_names = set(list_bound(tree.body, guarded))
         self.imported_names.difference_update(self.guarded_names, *declared)
+        # The variables and attributes that it deletes anywhere.
+        self.deleted_names = {name for node in ast.walk(tree) if (name := find_deleted(node))}
         # The top-level modules that it imports, perhaps later.
         self.imports = frozenset(list_imports(source.encode()))
 
@@ -123,7 +125,16 @@ def _is_guard(node: ast.AST) -> TypeIs[ast.If]:
     return any(isinstance(one, ast.Compare) and ast.unparse(one) in _GUARDS for one in tests)
 
 
-def _list_bound(nodes: Iterable[ast.AST], excluded: list[ast.stmt]) -> Iterator[str]:
+def find_deleted(node: ast.AST) -> str | None:
+    match node:
+        case ast.Name(name, ast.Del()) | ast.Attribute(_, name, ast.Del()):
+            return name
+        case ast.Call(ast.Name("delattr"), [_, ast.Constant(str(name))]):
+            return name
+    return None
+
+
+def list_bound(nodes: Iterable[ast.AST], excluded: list[ast.stmt]) -> Iterator[str]:
     for node in nodes:
         match node:
             case _ if node in excluded:
@@ -135,7 +146,7 @@ def _list_bound(nodes: Iterable[ast.AST], excluded: list[ast.stmt]) -> Iterator[
             case ast.Name(name, ast.Store() | ast.Del()):
                 yield name
             case _:
-                yield from _list_bound(ast.iter_child_nodes(node), excluded)
+                yield from list_bound(ast.iter_child_nodes(node), excluded)
 
 
 def _make_skippable(index: int, statement: ast.stmt) -> ast.stmt:

@@ -8,7 +8,7 @@ import marshal
 import random
 import sys
 import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import cache, cached_property, partial, partialmethod, singledispatchmethod
 from itertools import islice
 from types import (
@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._environment import resolve_directory
 from .._host.namespaces import Checksum
+from .._host.rebuilding import Deleted
 from .assignments import Assignments
 from .blobs import LARGE_BYTES, Blob, intern
 from .modules import is_own_module, name_module, take_snapshot
@@ -36,6 +37,8 @@ if TYPE_CHECKING:
 
 # Code with these names may read any variable of a module.
 _DYNAMIC_NAMES = frozenset(["getattr", "vars", "__dict__"])
+# And with these, it may notice that any is missing.
+_PROBING_NAMES = _DYNAMIC_NAMES | {"dir", "globals", "hasattr"}
 _PARTS_MAX = 500
 _PATH_BYTES_MAX = 4096
 _DEFAULT_SETTINGS = {
@@ -142,15 +145,14 @@ class StateSender:
         copied: dict[Key, object] = {}
         done: set[Key] = set()
         # A value may bring further functions, such as the methods of its class.
-        while keys := [key for key in search.variables if key not in done]:
+        while keys := [key for key in self._list_variables(search) if key not in done]:
             done.update(keys)
-            assignments: Assignments | None = None
             for key in keys:
                 value = search.variables[key]
                 if key[0] == "__main__":
                     is_sent = self._is_sent_by_script(key, value, search)
                 else:
-                    assignments = assignments or Assignments(search.functions)
+                    assignments = search.assignments
                     is_sent = key in self._sent or assignments.is_set(*key, value)
                     # An imported script makes its settings again.
                     if not is_sent and not self.style.script:
@@ -183,6 +185,19 @@ class StateSender:
             variables[key], self._sent[key] = (pickled.wire, index), pickled
         return variables, [pickled for pickled, _ in pickles.values()]
 
+    def _list_variables(self, search: _Search) -> Iterable[Key]:
+        """Includes those that the caller lacks, but that a worker may have."""
+        for module, owner in search.owners:
+            if module == "__main__":
+                assert self.style.script
+                names = self.style.script.deleted_names
+            else:
+                names = search.assignments.list_deletable(module, owner)
+            missing = names.difference(search.owners[module, owner])
+            search.add_deleted((module, owner, name) for name in sorted(missing))
+        search.add_deleted(list(self._sent))
+        return search.variables
+
     def _is_sent_by_script(self, key: Key, value: Any, search: _Search) -> bool:
         script, (_, owner, name) = self.style.script, key
         assert script
@@ -210,11 +225,17 @@ class _Search:
         self.functions: dict[str, set[str]] = {}
         # The names that those assign with `global`.
         self.assigned: set[str] = set()
+        # By module and owner, as in a key: the attributes of those that were reached.
+        self.owners: dict[tuple[str, str], Collection[str]] = {}
         self._style = style
         self._seen: dict[int, object] = {}
         self._modules: list[ModuleType] = []
         self._names: set[str] = set()
         self._pending: list[Any] = []
+
+    @cached_property
+    def assignments(self) -> Assignments:
+        return Assignments(self.functions)
 
     def add(self, values: Iterable[object]) -> None:
         self._pending += values
@@ -229,6 +250,15 @@ class _Search:
                 for name in sorted(names):
                     self._add_variable(module.__name__, "", name, vars(module)[name])
 
+    def add_deleted(self, keys: Iterable[Key]) -> None:
+        """Adds those that are missing, and that the search would otherwise have found."""
+        is_probing = not self._names.isdisjoint(_PROBING_NAMES)
+        for module, owner, name in keys:
+            present = self.owners.get((module, owner))
+            if present is not None and name not in present and not name.startswith("__"):
+                if owner or is_probing or name in self._names:
+                    self.variables.setdefault((module, owner, name), Deleted)
+
     def _visit(self, value: Any) -> None:
         kind = type(value)
         if kind is FunctionType:
@@ -240,6 +270,7 @@ class _Search:
         elif issubclass(kind, ModuleType):
             if is_own_module(value.__name__):
                 self._modules.append(value)
+                self.owners[value.__name__, ""] = vars(value)
         elif kind in (classmethod, staticmethod, MethodType):
             self._pending.append(value.__func__)
         elif kind is property:
@@ -267,6 +298,9 @@ class _Search:
         self._pending += [sys.modules.get(name) for name in names.imports]
         self._pending += [sys.modules.get(one.partition(".")[0]) for one in names.imports]
         if self._style.imports_globals(own):
+            self.owners[module, ""] = own
+            if "globals" in names.globals:
+                self._pending.append(sys.modules[module])
             for name in names.globals:
                 if name in own:
                     self._add_variable(module, "", name, own[name])
@@ -281,6 +315,7 @@ class _Search:
         self._pending += attributes.values()
         # An enumeration refuses assignments.
         if "_member_map_" not in attributes and (found := self._style.find_import(definition)):
+            self.owners[found] = attributes
             for name, value in list(attributes.items()):
                 if not hasattr(type(value), "__get__") and name != "_abc_impl":
                     self._add_variable(*found, name, value)

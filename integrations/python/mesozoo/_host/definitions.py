@@ -99,7 +99,7 @@ class DefinitionPickler(_Base):  # type: ignore[misc]
 class Names(typing.NamedTuple):
     """What some code refers to, with the code that is nested in it."""
 
-    # Including attributes.
+    # Including attributes, also such as in `hasattr(settings, "SCALE")`.
     all: frozenset[str]
     globals: tuple[str, ...]
     assigned_globals: frozenset[str]
@@ -116,6 +116,8 @@ def list_names(code: CodeType) -> Names:
     while pending:
         one = pending.pop()
         names.update(one.co_names)
+        if "hasattr" in one.co_names or "globals" in one.co_names:
+            names.update(value for value in one.co_consts if type(value) is str)
         pending += [value for value in one.co_consts if isinstance(value, CodeType)]
         for instruction in dis.get_instructions(one):
             if instruction.opcode in dis.hasname:

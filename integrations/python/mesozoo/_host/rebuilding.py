@@ -12,6 +12,11 @@ if TYPE_CHECKING:
 _sentinels: dict[tuple[str, str], object] = {}
 
 
+# The class itself is the value of a variable that does not exist.
+class Deleted:
+    pass
+
+
 class Hints:
     """An `__annotate__` function, for hints that are evaluated already."""
 
@@ -58,9 +63,28 @@ def fill_function(function: Any, state: tuple[Any, ...]) -> None:
     for name, value in attributes.items():
         setattr(function, name, value)
     vars(function).update(own)
-    function.__globals__.update(variables)
+    for name, value in variables.items():
+        if value is Deleted:
+            function.__globals__.pop(name, None)
+        else:
+            function.__globals__[name] = value
     for index, value in cells.items():
         function.__closure__[index].cell_contents = value
+
+
+def fill_class(cls: type, state: tuple[Any, object, list[str]]) -> None:
+    """cloudpickle finds the class that an earlier pickle has brought, and only adds to it."""
+    fill, attributes, deleted = state
+    for name in deleted:
+        assign(cls, name, Deleted)
+    fill(cls, attributes)
+
+
+def assign(owner: object, name: str, value: object) -> None:
+    if value is not Deleted:
+        setattr(owner, name, value)
+    elif name in vars(owner):
+        delattr(owner, name)
 
 
 def set_state(obj: object, state: Any) -> None:

@@ -10,7 +10,7 @@ import sys
 import warnings
 
 from .namespaces import Checksum, skipped, warn_of_own_value
-from .rebuilding import find_definition, import_module
+from .rebuilding import Deleted, assign, find_definition, import_module
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     # name of its type if the calls need one, and otherwise "".
     Sent = tuple[Wire, int] | str
 
-_MISSING = object()
 _SMALL_BYTES = 1024 * 1024
 _SCALARS = frozenset([type(None), bool, int, float, str, bytes])
 
@@ -43,7 +42,7 @@ class Variables:
         # By their pickle: the variables to set, and whether each has the value of the import.
         groups: dict[Wire, dict[Key, tuple[int, bool]]] = {}
         for key, sent in variables.items():
-            earlier, value = self._known.get(key, (None, _MISSING))
+            earlier, value = self._known.get(key, (None, Deleted))
             if sent == earlier:
                 continue
             present = _get(key)
@@ -68,13 +67,13 @@ class Variables:
             if not checksum.matches(self._known[key][1]):
                 self._initialized.add(key)
         for name, value in list(main.items()):
-            if before.get(name, _MISSING) is not value:
+            if before.get(name, Deleted) is not value:
                 self._initialized.add(("__main__", "", name))
 
     def require_complete(self) -> None:
         for key, kind in self._unsent.items():
             value = _get(key)
-            if value is _MISSING and key[:2] == ("__main__", "") and key[2] in skipped:
+            if value is Deleted and key[:2] == ("__main__", "") and key[2] in skipped:
                 problem = f"the variable {key[2]} cannot be sent, and {skipped[key[2]]}"
             elif kind and value is self._known[key][1] and type(value).__name__ != kind:
                 problem = f"{_name(key)} is a {kind}, which cannot be sent"
@@ -90,7 +89,7 @@ class Variables:
             names = ", ".join(map(_name, group))
             # The values of the import are a process pool's only if the script is imported too.
             is_imported = sys.modules["__main__"].__name__ != "__main__"
-            is_missing = any(_get(key) is _MISSING for key in group)
+            is_missing = any(_get(key) is Deleted for key in group)
             if not is_imported or is_missing or isinstance(error, OSError):
                 error.add_note(f"This is the variable {names}: create it in the call instead.")
                 raise
@@ -101,7 +100,7 @@ class Variables:
             is_new and _is_copy(values[at], _get(key)) for key, (at, is_new) in group.items()
         ):
             for key, (index, _) in group.items():
-                setattr(_find_owner(key), key[2], values[index])
+                assign(_find_owner(key), key[2], values[index])
 
 
 def _name(key: Key) -> str:
@@ -135,4 +134,4 @@ def _find_owner(key: Key) -> Any:
 
 
 def _get(key: Key) -> object:
-    return vars(_find_owner(key)).get(key[2], _MISSING)
+    return vars(_find_owner(key)).get(key[2], Deleted)
