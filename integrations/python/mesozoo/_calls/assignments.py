@@ -12,11 +12,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import lru_cache
+from importlib.util import resolve_name
 from itertools import chain
 from types import ModuleType
+from typing import Any
 
 from .._host.rebuilding import Deleted
-from .modules import list_sources
+from .modules import is_own_module, list_sources
 from .pickling import is_scalar
 from .script import find_deleted, list_bound, read_source
 
@@ -48,6 +50,9 @@ class Source:
         self.bound: dict[str, dict[str, bool]] = {}
         # The variables and attributes that it deletes anywhere.
         self.deleted: set[str] = set()
+        # By owner and name, as above: what the statements that bind it read, as the module of a
+        # `from` or "", and a path of names there.
+        self.inputs: dict[tuple[str, str], set[tuple[str, tuple[str, ...]]]] = {}
         # The changed names that may be those of another module, and those that paths begin with.
         self.foreign: set[str] = set()
         self.roots: set[str] = set()
@@ -152,7 +157,23 @@ class Source:
                     for name in list_bound([statement], []):
                         bound[name] = bound.get(name, False) and name not in deleted
             bound.update(dict.fromkeys(list_bound(always, []), True))
+            self._record_inputs(statement, owner)
         bound.pop("*", None)
+
+    def _record_inputs(self, statement: ast.stmt, owner: str) -> None:
+        match statement:
+            case ast.ImportFrom(module, aliases, level):
+                origin = "." * level + (module or "")
+                for one in aliases:
+                    key = (owner, one.asname or one.name)
+                    self.inputs.setdefault(key, set()).add((origin, (one.name,)))
+            case ast.Assign() | ast.AnnAssign() | ast.AugAssign() | ast.If() | ast.Match():
+                paths = [
+                    _split_path(one) for one in ast.walk(statement) if isinstance(one, ast.expr)
+                ]
+                inputs = {("", (*roots, *reversed(names))) for names, roots in paths if roots}
+                for name in list_bound([statement], []):
+                    self.inputs.setdefault((owner, name), set()).update(inputs)
 
 
 def _split_path(node: ast.expr) -> tuple[list[str], list[str]]:
@@ -217,17 +238,50 @@ class Assignments:
         return bool(changers - {""}) or any(one != module for one in self._find_changers(name))
 
     def may_be_set(self, module: str, owner: str, name: str, value: object) -> bool:
-        """Whether the script may have passed a value to code that stores it in this variable."""
+        """Whether a value of the script may have reached this variable through other code."""
         if isinstance(value, ModuleType) or (text := self._sources.texts.get(module)) is None:
             return False
         if name in self._called:
             return not is_definition(value)
-        setters = _parse(text, False).setters.get(name, set())
-        reached = self._reached.get(module, set())
+        source, reached = _parse(text, False), self._reached.get(module, set())
+        if value is not Deleted and reached.isdisjoint(source.changers.get(name, ())):
+            if self._is_derived(module, owner, name, set()):
+                return True
+        setters = source.setters.get(name, set())
         # A flag such as `is_connected` says what its own process has done.
         if type(value) is bool and not owner and setters & reached:
             return False
         return bool(setters - reached or setters & self._called)
+
+    def _is_derived(self, module: str, owner: str, name: str, seen: set[object]) -> bool:
+        """Whether its import has read another module's setting, perhaps after that was changed."""
+        if (module, owner, name) in seen:
+            return False
+        seen.add((module, owner, name))
+        source = _parse(self._sources.texts.get(module, b""), False)
+        for origin, path in source.inputs.get((owner, name), ()):
+            if found := self._find_input(module, origin, path):
+                other, variable, value = found
+                if other != module and self.is_set(other, "", variable, value):
+                    return True
+                if self._is_derived(other, "", variable, seen):
+                    return True
+        return False
+
+    def _find_input(
+        self, module: str, origin: str, path: tuple[str, ...]
+    ) -> tuple[str, str, object] | None:
+        """Returns the module, name and value of the first variable on the path, if it is own."""
+        if origin:
+            module = resolve_name(origin, vars(sys.modules[module])["__spec__"].parent)
+        for name in path:
+            if not is_own_module(module):
+                return None
+            value: Any = vars(sys.modules[module]).get(name, Deleted)
+            if not issubclass(type(value), ModuleType):
+                return module, name, value
+            module = value.__name__
+        return None
 
     def _find_changers(self, name: str) -> list[str]:
         if name not in (found := self._sources.changers):
