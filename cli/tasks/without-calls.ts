@@ -9,8 +9,8 @@ export function withoutCalls(connection: Connection): Connection {
       return await connection.call(name, { ...request, kind: 'command' }, options);
     } catch (error) {
       // During an upgrade, the leader may be a 1.5, which has no calls and refuses the field.
-      const isRefused = error instanceof MesozooError && error.code === 'BAD_REQUEST';
-      if (!isRefused || !/\bkind\b/.test(error.message)) throw error;
+      const isRefused = error instanceof MesozooError && error.code === 'UNKNOWN_FIELD';
+      if (!isRefused || !error.message.includes('"kind"')) throw error;
       return connection.call(name, request, options);
     }
   };
