@@ -5,9 +5,11 @@ import { FakeClock } from '#actors/testing/fake-clock.ts';
 import { decode, encode } from '#protocol/core/codec.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
+import type { CallRequest } from '#protocol/nats/calls.ts';
 import { callEndpoints } from '#protocol/tasks/calls/call-api.ts';
 import { defineFunction } from '#protocol/tasks/calls/function-definition.ts';
 import type { TaskSummary } from '#protocol/tasks/task-completion.ts';
+import type { SubmitInput } from '#protocol/tasks/task-request.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
 import { createCallClient } from './call-client.ts';
 import type { Call } from './call-types.ts';
@@ -199,4 +201,12 @@ test('a backlog is awaited in turns, and does not delay a later call', async () 
   for (const { reply } of [...master.waits].slice(0, 30)) reply.resolve({ tasks: [] });
   await nextTick();
   expect(master.askedIds - asked).toBeGreaterThan(4000);
+});
+
+test('only the submission of a call may lack a name', () => {
+  expectTypeOf({ function: 'resize' }).toExtend<SubmitInput>();
+  expectTypeOf({ function: 'resize' }).toExtend<CallRequest<'task.submit'>>();
+  expectTypeOf({ name: 'list', command: 'ls' }).toExtend<SubmitInput>();
+  expectTypeOf({ command: 'ls' }).not.toExtend<SubmitInput>();
+  expectTypeOf({ command: 'ls' }).not.toExtend<CallRequest<'task.submit'>>();
 });

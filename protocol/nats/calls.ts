@@ -7,6 +7,7 @@ import type { z } from 'zod';
 import { MesozooError } from '../core/errors.ts';
 import { didYouMean } from '../core/suggest.ts';
 import type { FileReplies, fileRequest } from '../tasks/spec/task-files.ts';
+import type { SubmitInput } from '../tasks/task-request.ts';
 import type { ZnodeReplies, ZnodeRequest, ZnodeRequestName } from '../znodes/znode-api.ts';
 import type { EndpointName, MasterReply, masterEndpoints } from './endpoints.ts';
 
@@ -16,7 +17,9 @@ interface Signature<Request, Reply> {
 }
 type ReadonlyIfArray<Value> = Value extends (infer Item)[] ? readonly Item[] : Value;
 
-type MasterInput<Name extends EndpointName> = z.input<(typeof masterEndpoints)[Name]['request']>;
+type MasterInput<Name extends EndpointName> = Name extends 'task.submit' | 'task.plan'
+  ? SubmitInput
+  : z.input<(typeof masterEndpoints)[Name]['request']>;
 type MasterCalls = { [Name in EndpointName]: Signature<MasterInput<Name>, MasterReply<Name>> };
 type CoordCalls = {
   [Name in ZnodeRequestName as `znode.${Name}`]: Signature<ZnodeRequest<Name>, ZnodeReplies[Name]>;

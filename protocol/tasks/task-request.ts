@@ -463,4 +463,7 @@ export const changes = z
   );
 export type TaskChanges = z.output<typeof changes>;
 export type ProcessLimits = NonNullable<TaskRequest['limits']>;
-export type SubmitInput = z.input<typeof submitRequest>;
+export type NamedSubmitInput = z.input<typeof submitRequest>;
+/** A call without a name gets that of its function, before the schema applies (parse-submission.ts). */
+export type SubmitInput = Omit<NamedSubmitInput, 'name'> &
+  (Pick<NamedSubmitInput, 'name'> | { name?: string | undefined; function: string });

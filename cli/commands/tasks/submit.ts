@@ -5,7 +5,7 @@
 import type { Command } from 'commander';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { MPI_ADVICE, needsMpiGuard, OPEN_MPI_GUARD_EXIT_CODE } from '#protocol/tasks/spec/mpi.ts';
-import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { NamedSubmitInput, SubmitInput } from '#protocol/tasks/task-request.ts';
 import { formatTaskNumber } from '#protocol/tasks/text/task-label.ts';
 import { deriveTaskName } from '#protocol/tasks/text/task-name.ts';
 import type { Connection } from '#runtime/nats/client-connection.ts';
@@ -252,7 +252,7 @@ export async function buildRequest(
   connection: Connection,
   typed: readonly string[],
   options: SubmitOptions,
-): Promise<SubmitInput> {
+): Promise<NamedSubmitInput> {
   const { words, array } = extractArray(typed, options);
   checkSourceOptions(options);
   const { cpus, mem, disk = 0, gpus, ports = 0 } = options;

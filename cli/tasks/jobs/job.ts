@@ -16,7 +16,11 @@ import {
   jobSecrets,
   localSourceFields,
 } from '#protocol/tasks/job-file.ts';
-import { type Dependency, type SubmitInput, submitRequest } from '#protocol/tasks/task-request.ts';
+import {
+  type Dependency,
+  type NamedSubmitInput,
+  submitRequest,
+} from '#protocol/tasks/task-request.ts';
 import { chooseSourceFields, type SourceFields, withPlaceholderId } from '../../sources/fields.ts';
 import { readLocalFile } from '../options/submit-environment.ts';
 import { badArgument, formatIssue, listFields, parseFields, readText } from './document.ts';
@@ -29,7 +33,7 @@ export interface JobDependency extends Partial<Omit<Dependency, 'taskId'>> {
 
 export interface JobTask {
   readonly name: string;
-  readonly request: Omit<SubmitInput, 'dependsOn'>;
+  readonly request: Omit<NamedSubmitInput, 'dependsOn'>;
   /** Tasks with equal lists have the same array. */
   readonly dependsOn: readonly JobDependency[];
   /** Same syntax as `--secret`. */
@@ -129,7 +133,7 @@ function readTask(
   };
 }
 
-function readFiles(written: unknown, label: string, directory: string): SubmitInput['files'] {
+function readFiles(written: unknown, label: string, directory: string): NamedSubmitInput['files'] {
   const files = jobFiles.safeParse(written);
   if (!files.success) throw badArgument(`${label}: files: ${formatIssues(files.error)}`);
   try {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
-import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { NamedSubmitInput } from '#protocol/tasks/task-request.ts';
 import { parseJob } from './job.ts';
 import { submitJob } from './submit.ts';
 
@@ -12,14 +12,14 @@ const sweep = (count: number) =>
 
 /** A fake master that replies asynchronously, so that requests overlap. */
 class Master {
-  readonly requests: SubmitInput[] = [];
+  readonly requests: NamedSubmitInput[] = [];
   readonly accepted: string[] = [];
   outstanding = 0;
   outstandingMax = 0;
   pauses = 0;
-  reject: (request: SubmitInput) => MesozooError | undefined = () => undefined;
+  reject: (request: NamedSubmitInput) => MesozooError | undefined = () => undefined;
 
-  submit = async (request: SubmitInput) => {
+  submit = async (request: NamedSubmitInput) => {
     this.requests.push(request);
     this.outstanding += 1;
     this.outstandingMax = Math.max(this.outstandingMax, this.outstanding);

@@ -9,7 +9,7 @@ import { deriveTaskId } from '#actors/framework/tasks/model/identity.ts';
 import { LOCAL_USER } from '#protocol/auth/owners.ts';
 import { MesozooError, toIndefinite } from '#protocol/core/errors.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
-import type { SubmitInput } from '#protocol/tasks/task-request.ts';
+import type { NamedSubmitInput } from '#protocol/tasks/task-request.ts';
 import type { TaskState } from '#protocol/tasks/task-states.ts';
 import type { TaskRef } from '#protocol/tasks/text/task-label.ts';
 import type { Job, JobTask } from './job.ts';
@@ -22,7 +22,7 @@ export interface SubmittedTask extends TaskRef {
 export interface SubmitDeps {
   /** The submitting user. Task ids are derived from owner and key. */
   readonly owner?: string;
-  submit(request: SubmitInput): Promise<TaskReplies['submit']>;
+  submit(request: NamedSubmitInput): Promise<TaskReplies['submit']>;
   /** Also resolves if the task has already ended. The example job of `mesozoo up` passes none. */
   kill?(taskId: string): Promise<void>;
   pause?(milliseconds: number): Promise<void>;
@@ -64,7 +64,7 @@ class JobSubmission {
   /** The tasks to send, in dependency order. */
   private queue: readonly JobTask[];
   /** The last list with its ids. The tasks of a stage have the same list, and follow each other. */
-  private resolved: { list: JobTask['dependsOn']; ids: SubmitInput['dependsOn'] } | undefined;
+  private resolved: { list: JobTask['dependsOn']; ids: NamedSubmitInput['dependsOn'] } | undefined;
   private next = 0;
   private outstanding = 0;
   private outstandingMax = OUTSTANDING_MAX;
@@ -138,7 +138,7 @@ class JobSubmission {
     this.sendMore();
   }
 
-  private resolveNames(list: JobTask['dependsOn']): SubmitInput['dependsOn'] {
+  private resolveNames(list: JobTask['dependsOn']): NamedSubmitInput['dependsOn'] {
     if (list === this.resolved?.list) return this.resolved.ids;
     const ids = list.map(({ task: name, ...how }) => {
       const taskId =
