@@ -68,7 +68,13 @@ async function openOutput(call: Call, request: OutputRequest): Promise<Source> {
   const { taskId, rank, attempt, stream } = request;
   const readAtMaster = (offset: number, length: number) =>
     call('task.output', { taskId, rank, attempt, stream, offset, length });
-  const { offset: from, size: to, access } = await readAtMaster(0, 1);
+  const { offset: from, size: to, access, mayHaveGap } = await readAtMaster(0, 1);
+  // A browser keeps nothing of a failed download, so this fails first, where it can say why.
+  if (mayHaveGap)
+    throw new MesozooError(
+      'NO_OUTPUT',
+      'a part of this output may be missing, because the container engine was restarted: "mesozoo logs" prints the rest',
+    );
   if (access !== undefined) {
     const read = readAtAgent(call, access, { do: 'readStream', stream });
     // An error can be shown only before the download has begun.

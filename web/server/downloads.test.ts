@@ -20,6 +20,7 @@ function createLab(size: number) {
     readBytes: 0,
     droppedBytes: 0,
     hasGrant: false,
+    mayHaveGap: false,
     calls: new Set<string>(),
   };
   const refusals = new Map<string, MesozooError>();
@@ -31,7 +32,7 @@ function createLab(size: number) {
     const data = lab.content.subarray(offset, offset + range.length);
     lab.readBytes += data.length;
     const access = lab.hasGrant ? { agentId: 'a1', grant: 'g' } : undefined;
-    return { data, offset, size, crc32: crc32(data), access };
+    return { data, offset, size, crc32: crc32(data), access, mayHaveGap: lab.mayHaveGap };
   };
   const downloads = new Downloads({
     log: silentLog,
@@ -88,6 +89,11 @@ test.each([true, false])('sends the retained output, with a grant: %s', async (h
   expect([ticket.from, outcome]).toEqual([1001, 'complete']);
   expect(body.equals(lab.content.subarray(1001))).toBe(true);
   expect([...lab.calls]).toEqual([hasGrant ? 'task.at.files-a1' : 'task.output']);
+});
+
+test.each([true, false])('refuses output with a gap, with a grant: %s', async (hasGrant) => {
+  const lab = Object.assign(createLab(MIB), { mayHaveGap: true, hasGrant });
+  await expect(lab.prepare(output)).rejects.toThrow('a part of this output may be missing');
 });
 
 test("an agent's refusal of the grant is an error", async () => {
