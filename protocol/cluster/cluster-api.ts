@@ -131,8 +131,10 @@ export interface Ratios {
     readonly ratio: number | null;
     readonly secondsMean: number | null;
   };
-  /** TSR of submitted tasks: finished ÷ ended. */
+  /** TSR of submitted tasks: finished ÷ ended, without those that never started. */
   readonly taskSuccessRate: number | null;
+  /** The tasks that ended without an attempt: killed, invalid, or after a failed dependency. */
+  readonly tasksNeverStarted?: number;
 }
 /** The top-level task ratios cover all tasks that are still stored in znodes. */
 export interface RatiosOverTime extends Ratios {

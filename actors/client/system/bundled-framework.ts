@@ -211,12 +211,15 @@ export interface BundledDeps {
 
 export type TaskMetrics = Pick<
   Metrics,
-  'taskSchedulingDelay' | 'taskSuccessRate' | 'counters' | 'queues'
+  'taskSchedulingDelay' | 'taskSuccessRate' | 'tasksNeverStarted' | 'counters' | 'queues'
 >;
 
 /** Sums of task outcomes, from which ratios are computed. */
 export type Outcomes = {
+  /** Without `neverStarted`. */
   readonly ended: number;
+  /** Ended without an attempt, such as those that were killed while they waited. */
+  readonly neverStarted: number;
   readonly finished: number;
   /** Neither finished nor killed. */
   readonly failed: number;

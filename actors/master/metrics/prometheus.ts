@@ -211,7 +211,7 @@ function clusterFamilies(facts: LeaderMetricsInput): MetricFamily[] {
     ),
     ratios(
       'mesozoo_task_success_ratio',
-      'TSR: finished tasks divided by ended tasks',
+      'TSR: finished tasks divided by the ended tasks that had started',
       (each, labels) => sample(each.taskSuccessRate, labels),
     ),
     {

@@ -46,6 +46,7 @@ export function computeRatios(sums: Quantities, { total, seen }: Capacity): Rati
       secondsMean: ratio(outcomes.delaySeconds, outcomes.started),
     },
     taskSuccessRate: ratio(outcomes.finished, outcomes.ended),
+    tasksNeverStarted: outcomes.neverStarted ?? 0,
   };
 }
 

@@ -5,7 +5,7 @@ import { sampleMetrics, sampleRatios } from '../../testing/metrics.ts';
 function clusterWithRoles(): FakeCluster {
   const cluster = new FakeCluster();
   const idle = { ...sampleRatios, taskSuccessRate: null };
-  const hour = { ...sampleRatios, taskSuccessRate: 0.25 };
+  const hour = { ...sampleRatios, taskSuccessRate: 0.25, tasksNeverStarted: 710 };
   cluster.replies['metrics.get'] = () =>
     sampleMetrics({
       lastHour: hour,
@@ -25,6 +25,7 @@ test('shows each metric for now, the last minute and the last hour', async () =>
     /^RU +used mem +1\.2 % +1\.2 % +1\.2 %$/m,
     /^TSD +time to start +0\.05s +0\.05s +0\.05s$/m,
     /^TSR +finished +80 % +80 % +25 %$/m,
+    /^ +never started +- +- +710$/m,
   ])
     expect(stdout).toMatch(line);
 });
@@ -34,7 +35,7 @@ test('shows one role, or one row per role', async () => {
   expect((await cluster.run('metrics', 'team')).stdout).toMatch(/^TSR +finished +80 % +- +25 %$/m);
   const { stdout } = await cluster.run('metrics', '--roles', 'hour');
   expect(stdout).toMatch(/^Per role, including sub-roles, over the last hour:$/m);
-  expect(stdout).toMatch(/^team +12\.5 % +6\.3 % +0 % +1\.2 % +90 % +0\.05s +25 %$/m);
+  expect(stdout).toMatch(/^team +12\.5 % +6\.3 % +0 % +1\.2 % +90 % +0\.05s +25 % +710$/m);
   expect(stdout).toMatch(/^2 more roles with smaller allocations are not shown$/m);
 });
 

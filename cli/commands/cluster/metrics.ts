@@ -82,6 +82,10 @@ const taskRows: readonly MetricRow[] = [
     value: ({ taskSchedulingDelay }) => formatMeanDelay(taskSchedulingDelay),
   },
   { name: 'TSR  finished', value: ({ taskSuccessRate }) => formatPercent(taskSuccessRate) },
+  {
+    name: '     never started',
+    value: ({ tasksNeverStarted }) => String(tasksNeverStarted ?? '-'),
+  },
 ];
 
 const lendingRows: readonly MetricRow[] = [

@@ -100,7 +100,8 @@ type Metric = readonly [
   label: string,
   abbreviation: string,
   of: (ratios: Ratios) => number | null,
-  isTime?: true,
+  /** By default, the value is a share. */
+  format?: (value: number | null) => string,
 ];
 /** These two are shown only if cpus were lent in the last hour. */
 const cpusLent: Metric = [
@@ -113,6 +114,13 @@ const cpusUsedRevocably: Metric = [
   'in RU',
   (ratios) => ratios.revocableUtilization?.cpus ?? null,
 ];
+/** Shown only if there were any in the last hour. */
+const neverStarted: Metric = [
+  'Ended without a start',
+  'not in TSR',
+  (ratios) => ratios.tasksNeverStarted ?? null,
+  (count) => formatNumber(count ?? 0),
+];
 const metrics: readonly Metric[] = [
   ['CPUs allocated', 'RAR', (ratios) => ratios.resourceAllocationRatio.cpus],
   cpusLent,
@@ -120,18 +128,18 @@ const metrics: readonly Metric[] = [
   ['CPUs used', 'RU', (ratios) => ratios.resourceUtilization.cpus],
   cpusUsedRevocably,
   ['Memory used', 'RU', (ratios) => ratios.resourceUtilization.mem],
-  ['Scheduling delay', 'TSD', (ratios) => ratios.taskSchedulingDelay.secondsMean, true],
+  ['Scheduling delay', 'TSD', (ratios) => ratios.taskSchedulingDelay.secondsMean, formatSeconds],
   ['Share of time running', 'TSD', (ratios) => ratios.taskSchedulingDelay.ratio],
   ['Success rate', 'TSR', (ratios) => ratios.taskSuccessRate],
+  neverStarted,
 ];
 
 export function MetricsPanel({ minutes }: { minutes: readonly Minute[] | undefined }): VNode {
   const result = useRequest('metrics.get', {}, { everyMs: 5_000 });
-  const row = ([label, abbreviation, of, isTime]: Metric) => {
-    const format = isTime ? formatSeconds : formatPercent;
+  const row = ([label, abbreviation, of, format = formatPercent]: Metric) => {
     return html`<tr>
       <th scope="row" class="wraps">${label} <small>${abbreviation}</small></th>
-      <td class="curve">${minutes && html`<${Sparkline} label=${label} values=${minutes.map(of)} format=${format} top=${isTime ? undefined : 1} />`}</td>
+      <td class="curve">${minutes && html`<${Sparkline} label=${label} values=${minutes.map(of)} format=${format} top=${format === formatPercent ? 1 : undefined} />`}</td>
       <td class="right">${format(of(result.value!.lastMinute))}</td>
       <td class="right">${format(of(result.value!.lastHour))}</td>
     </tr>`;
@@ -139,7 +147,9 @@ export function MetricsPanel({ minutes }: { minutes: readonly Minute[] | undefin
   const hasLent = [result.value, result.value?.lastHour].some(
     (one) => one?.resourceLentRatio?.cpus,
   );
-  const shown = metrics.filter((one) => hasLent || (one !== cpusLent && one !== cpusUsedRevocably));
+  const shown = metrics
+    .filter((one) => hasLent || (one !== cpusLent && one !== cpusUsedRevocably))
+    .filter((one) => one !== neverStarted || result.value?.lastHour.tasksNeverStarted);
   return html`<${Panel} title="Metrics" note="averages" result=${result}>
     ${
       result.value &&

@@ -57,6 +57,15 @@ test('the success rate is finished over ended; the delay ratio is execution time
   expect(report.taskSchedulingDelay.ratio).toBe(7 / 8);
 });
 
+test('tasks that never started are counted apart from the success rate', () => {
+  const metrics = new MetricsCollector({ wallMs: () => NOW });
+  const unstarted = (['killed', 'failed'] as const).map((end) => taskIn(end, 'q', { attempts: 0 }));
+  for (const task of [ran('finished', 2000, 5000), ran('failed', 1000, 5000), ...unstarted])
+    metrics.onRecovered(task);
+  expect(metrics.report()).toMatchObject({ taskSuccessRate: 0.5, tasksNeverStarted: 2 });
+  expect(metrics.outcomes('lastHour').get('')).toMatchObject({ neverStarted: 2, failed: 2 });
+});
+
 test('delays in seconds: mean and nearest-rank percentiles; clock skew causes no negative delay', () => {
   const metrics = new MetricsCollector({ wallMs: () => NOW });
   const task = taskIn('running');

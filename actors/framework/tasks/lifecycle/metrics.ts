@@ -128,20 +128,26 @@ export class MetricsCollector {
 
   onEnded(task: Task): void {
     if (task.array !== undefined) return;
+    const atMs = task.endedAtMs ?? this.clock.wallMs();
+    const failed = groupOfState[task.chart.state] === 'failed' ? 1 : 0;
+    const finished = task.chart.state === 'TASK_FINISHED' ? 1 : 0;
+    // A task that was never launched says nothing about how well tasks run.
+    if (task.attempts === 0 && !finished)
+      return void this.recordOutcome(task, { neverStarted: 1, failed }, atMs);
     const { startedAtMs, endedAtMs } = task.attempt ?? {};
     const hasRun = startedAtMs !== undefined && endedAtMs !== undefined;
     this.recordOutcome(
       task,
       {
         ended: 1,
-        finished: task.chart.state === 'TASK_FINISHED' ? 1 : 0,
-        failed: groupOfState[task.chart.state] === 'failed' ? 1 : 0,
+        finished,
+        failed,
         ...(hasRun && {
           runSeconds: Math.max(0, endedAtMs - startedAtMs) / 1000,
           sinceSubmissionSeconds: Math.max(0, endedAtMs - task.submittedAtMs) / 1000,
         }),
       },
-      task.endedAtMs ?? this.clock.wallMs(),
+      atMs,
     );
   }
 
@@ -156,6 +162,7 @@ export class MetricsCollector {
         secondsP99: percentile(sorted, 0.99),
       },
       taskSuccessRate: ratio(all.finished, all.ended),
+      tasksNeverStarted: all.neverStarted ?? 0,
       counters: Object.fromEntries(this.counters),
       queues: Object.fromEntries(
         [...this.queues].map(([name, { outcomes, ...queue }]) => [
