@@ -79,6 +79,8 @@ export interface TaskStats extends Pick<HealthView, 'healthy' | 'ready'> {
   readonly taskId: string;
   readonly attemptId: string;
   readonly name: string;
+  /** The index of a service's instance. */
+  readonly instance?: number | undefined;
   readonly frameworkId: string;
   readonly agentId: string;
   readonly booked: { readonly cpus: number; readonly memMiB: number };

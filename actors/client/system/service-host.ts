@@ -237,6 +237,7 @@ export interface ServiceListener extends PlaceListener {
   listServicesOn(agentId: string): readonly string[];
   /** A drain leaves such an attempt to its service, which first starts a replacement. */
   isInstance(attemptId: string): boolean;
+  findInstanceIndex(attemptId: string): number | undefined;
   listMetrics(): MetricFamily[];
   listSummaries(): ServiceSummary[];
   /** The attempt's agent waits for it to end. Returns whether a service will retire it. */

@@ -51,6 +51,21 @@ test('a crashing instance backs off, and the crash loop survives a failover', ()
   expect(world.status.state).toBe('healthy');
 });
 
+test('a failed first deployment names the latest crash', () => {
+  world.apply({ count: 1, command: 'crash' });
+  const first = world.finish().failure!.taskId;
+  world.run(20_000);
+  const { deployment, lastEnds } = world.status;
+  expect(deployment.failure!.taskId).toBe(lastEnds![0]!.taskId);
+  expect(deployment.failure!.taskId).not.toBe(first);
+});
+
+test("the usage of an agent's tasks has the index of an instance", () => {
+  world.deploy();
+  const { tasks } = world.cluster.ask('task.stats', {}) as { tasks: { instance?: number }[] };
+  expect(tasks.map(({ instance }) => instance).sort()).toEqual([0, 1, 2]);
+});
+
 test('an instance that is killed leaves discovery, and restarts with its index', () => {
   world.deploy();
   world.crash(world.running[1]!);

@@ -194,6 +194,10 @@ export class ServicesFramework implements ServiceListener {
     return this.findInstance(attemptId) !== undefined;
   }
 
+  findInstanceIndex(attemptId: string): number | undefined {
+    return this.findInstance(attemptId)?.index;
+  }
+
   listMetrics(): MetricFamily[] {
     // The desired counts are not known before the first pass.
     return this.isStarted ? buildServiceMetrics([...this.store.services.values()]) : [];

@@ -3,13 +3,19 @@ import { getTaskId } from '#protocol/core/ids.ts';
 import { hasPassed } from '#protocol/tasks/check-results.ts';
 import type { StatsRequest, TaskStats } from '#protocol/tasks/exec-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
+import type { CatalogPublisher } from '../agents/catalog-publisher.ts';
 import type { Agent } from '../model/agent.ts';
 import type { Launch } from '../model/launch.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
+interface StatsDeps {
+  readonly agents: AgentRegistry;
+  readonly catalog: Pick<CatalogPublisher, 'listener'>;
+}
+
 /** `submittedId` is the id of the submitted task that `taskId` names, perhaps by its number. */
 export function listTaskStats(
-  agents: AgentRegistry,
+  { agents, catalog }: StatsDeps,
   request: StatsRequest,
   submittedId = request.taskId,
 ): TaskReplies['stats'] {
@@ -23,9 +29,10 @@ export function listTaskStats(
         (taskId === undefined || belongsToTask(launch, taskId, submittedId!)),
     )
     .sort((a, b) => (a.attemptId < b.attemptId ? -1 : 1));
-  const tasks = launches
-    .slice(0, limit)
-    .map((launch) => buildRow(launch, agents.get(launch.agentId)!));
+  const tasks = launches.slice(0, limit).map((launch) => ({
+    ...buildRow(launch, agents.get(launch.agentId)!),
+    instance: catalog.listener?.findInstanceIndex(launch.attemptId),
+  }));
   return { tasks, more: launches.length > limit };
 }
 

@@ -221,8 +221,12 @@ export class InstanceController {
     countCrash(service, instance, this.deps.ports.clock.wallMs());
     store.sendToInstance(instance, event);
     const deployment = getDeployment(service);
-    if (!deployment.chart.isActive || deployment.version !== instance.version) return;
-    if (hasUsedItsTries(instance)) deployment.crashes = instance.tries!.crashes;
+    const { chart, version, failure } = deployment;
+    // Nothing replaces the instances of a deployment that has failed without a rollback. It shows
+    // their latest crash, because the cause may change, and old output is deleted.
+    const keepsCrashing = chart.value === 'failed' && failure?.taskId && !failure.isBeforeDeploy;
+    if (!(chart.isActive || keepsCrashing) || version !== instance.version) return;
+    if (chart.isActive && hasUsedItsTries(instance)) deployment.crashes = instance.tries!.crashes;
     deployment.failure = instance.lastFailure;
     store.saveService(service);
   }

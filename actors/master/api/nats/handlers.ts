@@ -50,7 +50,7 @@ export function createHandlers(deps: HandlerDeps): EndpointHandlers {
     }),
     'framework.call': createFrameworkCallHandler(kernel),
     'task.stats': (request) =>
-      listTaskStats(kernel.agents, request, request.taskId && tasks.resolveTaskId(request.taskId)),
+      listTaskStats(kernel, request, request.taskId && tasks.resolveTaskId(request.taskId)),
     'metrics.get': () => leadership.metrics(),
     'role.shares': (request) => listShares(kernel.allocator, request),
     'cluster.overview': () => buildOverview(kernel, agentRows, tasks),
