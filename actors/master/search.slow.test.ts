@@ -141,7 +141,7 @@ test('rows are sorted, with ties broken by newest first', () => {
 test.each([
   [
     'colour:red',
-    'Unknown key "colour:". Valid keys are state, role, owner, agent, since, before, name, kind, function, id, key, label.',
+    'Unknown key "colour:". Valid keys are state, role, owner, agent, since, before, name, kind, function, schedule, cause, id, key, label.',
   ],
   ['constructor:x', 'Unknown key "constructor:"'],
   ['state:asleep', 'Unknown state "asleep". Valid states are failed, running'],

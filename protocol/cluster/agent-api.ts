@@ -98,10 +98,11 @@ export const agentEndpoints = {
         .boolean()
         .optional()
         .describe('Give up its volumes; without this, an agent that has any is refused'),
+      dryRun: z.boolean().optional().describe('Changes nothing, but is refused in the same cases'),
     }),
     reply: replyType<AgentEntry & AgentLosses>(),
     permission: 'operator',
-    audit: auditSettings,
+    audit: (request) => (request.dryRun ? undefined : auditSettings(request)),
     webUi: true,
   }),
   'cluster.unreserve': defineEndpoint({
@@ -176,6 +177,8 @@ export function formatAgentReason(agent: Pick<AgentEntry, 'drain' | 'fault' | 'l
 
 /** What the cluster has lost with an agent. Absent if the agent was already marked as gone. */
 export interface AgentLosses {
+  /** The attempts that the agent had. Their tasks run again if they allow it. */
+  readonly lostAttempts?: number;
   /** `services` wait for the volume, until its owner sends `volume.accept`. */
   readonly lostVolumes?: readonly { name: string; owner: string; services: readonly string[] }[];
   /** The services that had an instance on the agent, or waited for it. */

@@ -120,6 +120,8 @@ export interface AgentRow
     Pick<AgentEntry, 'host' | 'downSinceMs' | 'launchProblems'>,
     Pick<AgentEntry, 'drain' | 'fault' | 'goneSinceMs' | 'reserved'> {
   readonly registeredAtMs?: number | undefined;
+  /** For an active agent: its last registration, undrain or repair under this leader. */
+  readonly activeSinceMs?: number | undefined;
   /**
    * For an unreachable agent: the time of its last heartbeat, and the time at which its tasks will
    * be declared lost.

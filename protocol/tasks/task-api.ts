@@ -156,7 +156,7 @@ export const taskEndpoints = {
     description: 'Applies one action to all tasks that match a filter or a search.',
     request: z
       .strictObject({
-        do: z.enum(['kill', 'hold', 'release', 'change', 'retry']),
+        do: z.enum(['kill', 'hold', 'release', 'change', 'retry', 'requeue']),
         ...taskFilter,
         search: searchQuery
           .optional()
@@ -192,6 +192,11 @@ export const taskEndpoints = {
         ({ cause, array, do: action }) =>
           cause === undefined || (action !== 'retry' && array === undefined),
         'cause: cannot be combined with "retry" or with array',
+      )
+      .refine(
+        ({ do: action, search, cause }) =>
+          action !== 'requeue' || (search !== undefined && cause === undefined),
+        'do: "requeue" takes a search, and no cause',
       ),
     /**
      * `taskIds` has the first 1,000 ids (for `retry`, of the new tasks). `skipped` gives the reason

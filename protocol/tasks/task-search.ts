@@ -13,7 +13,7 @@ export const searchQuery = z
   .string()
   .max(limits.searchCharacters)
   .describe(
-    'Terms that must all match: `state:failed,waiting` `role:team` (includes subroles) `owner:me` `agent:NAME` (or its id) `since:2h` `before:30d` `name:NAME` `kind:command` (or `call`) `function:NAME` `id:ID` (or `13`, `8_17`, `1-500`), where a comma means "or"; `key:KEY` (an idempotency key of the caller, or of the `owner:`) `label:NAME=VALUE` (or `label:NAME`; only of tasks that the caller may control). Any other term matches part of the name, a task number, an id or its beginning, elements that have been created (`8_17`, `sweep_[1-5]`) or an instance (`web[0]`)',
+    'Terms that must all match: `state:failed,waiting` `role:team` (includes subroles) `owner:me` `agent:NAME` (or its id) `since:2h` `before:30d` `name:NAME` `kind:command` (or `call`) `function:NAME` `schedule:NAME` `id:ID` (or `13`, `8_17`, `1-500`), where a comma means "or"; `cause:restore` (or `repeat`; why the cluster holds the task) `key:KEY` (an idempotency key of the caller, or of the `owner:`) `label:NAME=VALUE` (or `label:NAME`; only of tasks that the caller may control). Any other term matches part of the name, a task number, an id or its beginning, elements that have been created (`8_17`, `sweep_[1-5]`) or an instance (`web[0]`)',
   );
 
 export const searchSorts = ['age', 'name', 'state', 'role', 'owner', 'ended'] as const;

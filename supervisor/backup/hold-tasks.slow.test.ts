@@ -110,6 +110,38 @@ test('a restore holds every unfinished batch task, and one request releases exac
   expect([listHolds(), release(), cluster.crashes]).toEqual([[], 0, []]);
 });
 
+test('a search for the cause lists and counts what its release takes', () => {
+  const before = start();
+  const submit = (name: string, more = {}) => before.cluster.submit({ name, ...small, ...more });
+  const array = submit('array', { array: { indices: '1-8', atOnce: 1 } });
+  submit('single');
+  submit('own', { held: true });
+  for (const index of [1, 2, 3]) {
+    before.cluster.run(500);
+    before.agent.finish(before.cluster.attempt(`${array}_${index}`));
+  }
+  before.cluster.run(500);
+  const { cluster } = start(restore(before.cluster).cluster, 'new-M01234567-S2');
+  cluster.run(120_000);
+  expect(cluster.get(array).array).toMatchObject({ held: true, running: 0, waiting: 5 });
+  const release = (search: string, dryRun: boolean) =>
+    cluster.ask('task.bulk', { do: 'release', search, dryRun }).count;
+  expect(release(`id:${array}`, true)).toBe(5);
+
+  cluster.ask('task.hold', { taskId: `${array}_8` });
+  const search = 'cause:restore';
+  expect(cluster.ask('task.search', { search })).toMatchObject({
+    found: 5,
+    rows: [{ name: 'single' }, { name: 'array' }],
+  });
+  expect(cluster.ask('task.search', { search: 'cause:repeat' }).found).toBe(0);
+  expect(cluster.refusal('task.search', { search: 'cause:x' }).message).toContain(
+    'restore, repeat',
+  );
+  expect([release(search, false), release(search, false)]).toEqual([5, 0]);
+  expect(cluster.get(`${array}_8`).held).toBe(true);
+});
+
 test('after a recovery a running task goes on, and is held if its agent no longer has it', () => {
   const before = start();
   const [running, forgotten] = ['running', 'forgotten'].map((name) =>

@@ -345,8 +345,10 @@ export class LivenessMonitor {
     // Every pong repeats these values, so we act only on a change. Offers are rescinded only if the
     // agent has less than before.
     const hasSameScope = fault?.scope === agent.fault?.scope;
-    if (isUnhealthy(agent) && fault === undefined)
+    if (isUnhealthy(agent) && fault === undefined) {
+      agent.repairedAtMs = this.deps.clock.wallMs();
       this.deps.suspects.onRepaired(agent.info!.hostname);
+    }
     // The decoder admits further fields, which must not reach clients.
     agent.fault = fault && { scope: fault.scope, reason: fault.reason, sinceMs: fault.sinceMs };
     if (hasSameScope && JSON.stringify(externallyUsed) === JSON.stringify(agent.externallyUsed))

@@ -48,6 +48,8 @@ export interface Agent {
   /** GPUs and ports that are in use by programs outside the cluster, and failed GPUs. */
   externallyUsed?: Resources | undefined;
   fault?: AgentFault | undefined;
+  /** When its health check last passed after it had failed. */
+  repairedAtMs?: number;
   registeredAtMs: number;
   /** How often the agent has registered with this leader. */
   registrationCount: number;

@@ -125,7 +125,7 @@ export class AgentController {
    * Marks the agent as gone. Its attempts are lost immediately, and abandoned if it reconnects.
    * Idempotent. Throws NO_AGENT or AGENT_HAS_VOLUMES.
    */
-  markGone({ agentId: id, loseVolumes }: Request<'gone'>): AgentReplies['gone'] {
+  markGone({ agentId: id, loseVolumes, dryRun }: Request<'gone'>): AgentReplies['gone'] {
     const { maintenance, clock, log, ledger, volumes, catalog } = this.deps;
     const agentId = id as AgentId;
     const { agent, hostname } = this.requireAgent(agentId);
@@ -136,6 +136,8 @@ export class AgentController {
         'AGENT_HAS_VOLUMES',
         `the agent ${agentId} has ${formatVolumeList(atStake.map(({ name }) => name))}: move each with "mesozoo volume move", or to give up the data, run "mesozoo agent gone ${agentId} --lose-volumes"`,
       );
+    if (dryRun) return this.describe(agentId, agent);
+    const lostAttempts = agent?.attempts.size ?? 0;
     const unusedSinceMs = this.deps.trustedClock.stampMs();
     maintenance.set(agentId, { state: 'gone', hostname, sinceMs: clock.wallMs(), unusedSinceMs });
     log.warn('marking agent as gone', { agentId });
@@ -152,6 +154,7 @@ export class AgentController {
     ledger.reservations.forget(agentId);
     return {
       ...this.describe(agentId, undefined),
+      ...(lostAttempts > 0 && { lostAttempts }),
       ...(lostVolumes.length > 0 && { lostVolumes }),
       ...(services.length > 0 && { services }),
     };

@@ -1,5 +1,6 @@
 /** Draining agents and marking them as gone, on a master with tasks and across failovers. */
 import { describe, expect, test } from 'vitest';
+import type { AgentRow } from '#protocol/cluster/overview-api.ts';
 import { SmallCluster } from '../testing/small-cluster.ts';
 
 /** One agent that runs a task, and a second one that is started on demand. */
@@ -147,11 +148,47 @@ describe('a drained agent', () => {
   });
 });
 
+test('an agent is active since its undrain', () => {
+  const { cluster } = withTask();
+  cluster.ask('cluster.drain', { agentId: 'a1' });
+  cluster.run(60_000);
+  const beforeMs = cluster.world.clock.wallMs();
+  cluster.ask('cluster.undrain', { agentId: 'a1' });
+  const [row] = cluster.ask('cluster.search', { agentId: 'a1' }).agents as AgentRow[];
+  expect(row!.activeSinceMs).toBeGreaterThanOrEqual(beforeMs);
+});
+
+test('a bulk requeue counts only the tasks that it requeues', () => {
+  const resources = { cpus: 0.1, mem: 10 };
+  const { cluster, agent, task } = withTask({ requeue: false, resources });
+  const array = cluster.submit({ name: 'array', resources, array: { indices: '1-3', atOnce: 2 } });
+  cluster.run(100);
+  for (const index of [1, 2]) agent.run(cluster.attempt(`${array}_${index}`));
+  cluster.run(100);
+  agent.silent = true;
+  while (cluster.get(task).state !== 'TASK_UNREACHABLE') cluster.run(1_000);
+  const requeue = (dryRun: boolean) =>
+    cluster.ask('task.bulk', { do: 'requeue', search: 'state:unreachable agent:a1', dryRun });
+  const expected = {
+    count: 2,
+    skipped: { count: 1, reason: expect.stringContaining('--no-requeue') },
+  };
+  expect([requeue(true), requeue(false)]).toMatchObject([expected, expected]);
+  cluster.run(1_000);
+  expect(cluster.get(array).array).toMatchObject({ running: 0, waiting: 3 });
+  expect(cluster.get(task).state).toBe('TASK_UNREACHABLE');
+  expect(cluster.refusal('task.bulk', { do: 'requeue' }).message).toContain('takes a search');
+});
+
 test('an agent marked as gone loses its attempts immediately, and cannot register again', () => {
   const { cluster, master, agent, task } = withTask({ retry: { attempts: 2, delaySeconds: 0 } });
   agent.silent = true;
   const orphan = cluster.attempt(task);
-  expect(cluster.ask('cluster.gone', { agentId: 'a1' })).toMatchObject({ state: 'gone' });
+  const gone = (dryRun: boolean) => cluster.ask('cluster.gone', { agentId: 'a1', dryRun });
+  expect([gone(true), gone(false)]).toMatchObject([
+    { state: 'active', attempts: 1 },
+    { state: 'gone', lostAttempts: 1 },
+  ]);
   const other = cluster.agent('a2', master);
   cluster.run(1_000);
   expect(cluster.listStates(task)).not.toContain('TASK_UNREACHABLE');

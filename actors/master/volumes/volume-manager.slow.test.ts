@@ -112,7 +112,10 @@ describe('a volume of a framework', () => {
     cluster.ask('volume.remove', { name: id });
     settle();
     expect(onOffer()).toEqual([volume('w')]);
-    expect(cluster.refusal('cluster.gone', { agentId: 'a1' }).code).toBe('AGENT_HAS_VOLUMES');
+    for (const dryRun of [true, false]) {
+      const { code } = cluster.refusal('cluster.gone', { agentId: 'a1', dryRun });
+      expect(code).toBe('AGENT_HAS_VOLUMES');
+    }
     cluster.ask('cluster.gone', { agentId: 'a1', loseVolumes: true });
     settle();
     expect([listed(), offered()]).toEqual([[], []]);

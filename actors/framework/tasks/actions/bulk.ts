@@ -1,4 +1,4 @@
-/** Bulk actions: kills, holds, releases or changes the tasks that search/bulk-actions.ts selects. */
+/** Bulk actions: kills, holds, releases, requeues or changes what search/bulk-actions.ts selects. */
 
 import type { z } from 'zod';
 import type { CommitSlicer } from '#actors/core/commit-slicer.ts';
@@ -11,7 +11,7 @@ import type { Task } from '../model/task.ts';
 import { requireControl } from '../queries/authorization.ts';
 import type { ChangeDeps } from './change.ts';
 import { holdTask, releaseTask } from './hold.ts';
-import { killTask } from './kill.ts';
+import { killTask, requeueTask } from './kill.ts';
 import { changeTaskAs } from './priority.ts';
 
 export type BulkRequest = z.output<(typeof taskRequests)['bulk']>;
@@ -40,6 +40,7 @@ export function applyToTargets(
 ): void {
   const act = ({ task, onlyUncreated, onlyIfWaiting }: Target) => {
     requireControl(deps.caller, task);
+    if (request.do === 'requeue') return requeueTask(deps, task, { dryRun: request.dryRun }).id;
     if (request.dryRun) return task.id;
     if (onlyIfWaiting && task.chart.isActive)
       throw new MesozooError('BAD_REQUEST', `task ${task.id} has started in the meantime`);

@@ -24,12 +24,12 @@ export function killTask(
 
 /**
  * Does nothing if the task is already waiting. Throws TASK_ENDED, NOT_ALLOWED, or BAD_REQUEST for
- * an array, a task that is being killed, or one that must not be requeued.
+ * an array, a task that is being killed, or one that must not be requeued. A dry run only throws.
  */
 export function requeueTask(
   { admission, caller, clock, lifecycle }: ChangeDeps,
   task: Task,
-  { waitsForAgents = false } = {},
+  { waitsForAgents = false, dryRun = false } = {},
 ): Task {
   const { id, chart, array } = task;
   if (chart.isFinal)
@@ -48,10 +48,12 @@ export function requeueTask(
       `task ${id} is being killed: only running tasks can be requeued`,
     );
   if (chart.value !== 'requeueing') {
-    recordDefaults(task, admission.admit('requeue', task, caller));
+    const defaults = admission.admit('requeue', task, caller);
+    if (dryRun) return task;
+    recordDefaults(task, defaults);
     lifecycle.send(task, 'REQUEUE_REQUESTED', { atMs: clock.wallMs(), reason: 'REASON_REQUEUED' });
   }
-  if (!waitsForAgents) lifecycle.endUnreachableWait(task);
+  if (!waitsForAgents && !dryRun) lifecycle.endUnreachableWait(task);
   return task;
 }
 

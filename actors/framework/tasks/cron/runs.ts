@@ -90,6 +90,11 @@ export function parseRunNumber({ name }: Schedule, { request }: Task): number {
   return Number(request.idempotencyKey?.slice(`cron/${name}/`.length).split('/')[1]);
 }
 
+/** Returns the schedule's name in a key of `buildKey`, without the owner. */
+export function findScheduleName({ request }: Task): string | undefined {
+  return /^cron\/([^/@]+)[^/]*\/\d+\/\d/.exec(request.idempotencyKey ?? '')?.[1];
+}
+
 function buildKey(
   { name, definition, progress }: Schedule,
   position: number,

@@ -111,13 +111,15 @@ export function countUncreated({ elements, next, early, unsuccessful }: ArrayPro
 }
 
 export function toArrayView(progress: ArrayProgress): ArrayView {
-  const { next, live, started, unsuccessful, elements } = progress;
+  const { next, live, unsuccessful, elements } = progress;
   // Elements that were cancelled before creation also count as ended.
   const ended = elements.count - countUncreated(progress) - live.size;
-  // A prefetched element has been launched, but waits on its agent for its turn.
-  let running = started;
-  for (const { attempt, chart } of live.values())
-    if (attempt?.series !== undefined && chart.value === 'staging') running -= 1;
+  let running = 0;
+  for (const { attempt, chart } of live.values()) {
+    // A prefetched element has been launched, but waits on its agent for its turn.
+    const isPrefetched = attempt?.series !== undefined && chart.value === 'staging';
+    if (chart.isActive && !isPrefetched) running += 1;
+  }
   return {
     elements: elements.count,
     waiting: elements.count - ended - running,

@@ -17,7 +17,7 @@ import {
   retryEach,
   validateRetryCount,
 } from '../actions/retry.ts';
-import { countUncreated, toArrayView } from '../model/array-progress.ts';
+import { countUncreated } from '../model/array-progress.ts';
 import { getHoldCause, getSubmittedTask, type Task } from '../model/task.ts';
 import { requireControl } from '../queries/authorization.ts';
 import { toColumns } from '../store/filter.ts';
@@ -71,7 +71,8 @@ export function* applyToMatches(
   // Kill the newest first, so that a dependent ends as killed instead of failing because of its
   // killed dependency.
   if (request.do === 'kill') targets.reverse().sort((a, b) => b.task.order - a.task.order);
-  applyToTargets(deps, request, targets, (reply) =>
+  // With the cause, the release of an array leaves the elements that a user has held.
+  applyToTargets(deps, { ...request, cause: query.cause }, targets, (reply) =>
     respond(
       forbidden.addTo({ ...reply, taskIds: reply.taskIds.filter((id) => id !== request.array) }),
     ),
@@ -117,24 +118,27 @@ function findArrayTargets(
   action: BulkRequest['do'],
   caller: Caller,
 ): readonly Target[] {
+  const each = selected.map((task) => ({ task, count: 1 }));
+  if (action === 'requeue') return each;
   const progress = array.array!;
   const includesUncreated =
     action === 'hold' ? addsHold(caller, array) : action !== 'release' || progress.held;
   const uncreated = includesUncreated ? uncreatedCount : 0;
-  const { waiting, running } = toArrayView(progress);
   const count = selected.length + uncreated;
   // The scan spans several turns, so the array may have ended since it matched.
   if (count === 0 || array.chart.isFinal) return [];
   // Launched elements can only be killed, also those that are prefetched and count as waiting.
-  const applicable = waiting + running - (action === 'kill' ? 0 : progress.started);
+  let applicable = countUncreated(progress);
+  for (const { chart } of progress.live.values())
+    if (action === 'kill' || !chart.isActive) applicable += 1;
   if (count >= applicable || (uncreated > 0 && action !== 'kill')) return [{ task: array, count }];
-  const each = selected.map((task) => ({ task, count: 1 }));
   return uncreated === 0 ? each : [...each, { task: array, count: uncreated, onlyUncreated: true }];
 }
 
 function isApplicable(action: BulkRequest['do'], task: Task, caller: Caller): boolean {
   const { chart } = task;
   if (chart.isFinal) return false;
+  if (action === 'requeue') return chart.isActive;
   if (action === 'hold') return !chart.isActive && addsHold(caller, task);
   return action === 'release' ? chart.context.held : true;
 }

@@ -39,3 +39,18 @@ test('a bulk action takes the terms, and refuses an empty one', () => {
   expect(count('key:nightly')).toMatchObject({ count: 1 });
   expect(count('label:')).toMatchObject({ error: { code: 'BAD_REQUEST' } });
 });
+
+test('schedule: finds the runs of a schedule, and no other task of their name', () => {
+  const task = { name: 'dump', command: 'true', resources: { cpus: 1000 } };
+  for (const name of ['daily', 'daily-2'])
+    cluster.ask('as.ada.cron.add', { name, schedule: '0 0 1 1 *', task });
+  const run = (name: string) => {
+    const { taskId } = (cluster.ask('as.ada.cron.run', { name }).tasks as TaskRow[])[0]!;
+    cluster.ask('task.kill', { taskId });
+    return { taskId };
+  };
+  const [first, , second] = ['daily', 'daily-2', 'daily'].map(run);
+  cluster.ask('as.ada.task.submit', { ...task, idempotencyKey: 'dump' });
+  const { rows } = cluster.ask('task.search', { search: 'schedule:daily owner:ada' });
+  expect(rows).toMatchObject([second, first]);
+});

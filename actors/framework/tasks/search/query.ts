@@ -12,6 +12,7 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { parseSeconds } from '#protocol/core/units.ts';
 import { normalizeRole } from '#protocol/resources/role-names.ts';
+import { type HoldCause, holdCauses } from '#protocol/tasks/hold-causes.ts';
 import { resolveStates, stateGroups } from '#protocol/tasks/task-groups.ts';
 import { type TaskKind, taskKinds } from '#protocol/tasks/task-search.ts';
 import { type TaskState, taskStates } from '#protocol/tasks/task-states.ts';
@@ -32,6 +33,9 @@ export interface QueryContext {
   readonly findInstance?: FindInstance;
   /** Returns nothing for a task whose labels the user may not see. */
   readonly readLabels?: (row: Columns) => Readonly<Record<string, string>> | undefined;
+  readonly findHoldCause?: (row: Columns) => HoldCause | undefined;
+  /** Returns the name of the schedule that has submitted the task, without the owner. */
+  readonly readSchedule?: (row: Columns) => string | undefined;
 }
 
 export interface Query {
@@ -46,6 +50,8 @@ export interface Query {
   readonly hints?: SearchHints;
   /** The values of `id:`, if each is an id or a number. */
   readonly ids?: readonly string[] | undefined;
+  /** The value of `cause:`. */
+  readonly cause?: HoldCause | undefined;
   /** `matches` may read a task's record, so a scan must pause more often. */
   readonly readsRecords?: boolean;
   /** Matches that are counted, but not found. It may read a task's record. */
@@ -55,7 +61,7 @@ export interface Query {
 const PATTERN_LENGTH_MAX = 128;
 
 /** A term of a query. The predicate alone decides what matches. */
-type Condition = Pick<Query, 'matches' | 'hints' | 'ids'>;
+type Condition = Pick<Query, 'matches' | 'hints' | 'ids' | 'cause' | 'readsRecords'>;
 
 const getOnly = (values: readonly string[]) => (values.length === 1 ? values[0] : undefined);
 
@@ -130,6 +136,24 @@ const keys = new Map<string, (values: readonly string[], context: QueryContext) 
     }),
   ],
   [
+    'schedule',
+    (names, { readSchedule }) => ({
+      matches: (row) => names.includes(readSchedule?.(row) ?? ''),
+      readsRecords: true,
+    }),
+  ],
+  [
+    'cause',
+    (values, { findHoldCause }) => {
+      const cause = holdCauses.find((one) => one === getOnly(values));
+      if (cause === undefined)
+        throw createQueryError(`"cause:" takes one of ${holdCauses.join(', ')}.`);
+      // No task that has ended is held, so the history need not be read.
+      const hints = { sinceMs: Number.POSITIVE_INFINITY };
+      return { matches: (row) => findHoldCause?.(row) === cause, hints, cause };
+    },
+  ],
+  [
     'id',
     (values) => {
       const ids = new Set(values);
@@ -190,12 +214,14 @@ export function parseQuery(text: string, context: QueryContext): Query {
   // A key belongs to an owner, and the task's id follows from both.
   const owners = conditions.find(({ hints }) => hints?.owners)?.hints?.owners ?? [context.me];
   for (const key of idempotencyKeys) conditions.push(matchKey(key, owners));
-  // These come last, so that only the records of tasks that match the other terms are read.
   for (const label of labels) conditions.push(matchLabel(label, context));
+  // Only the records of the tasks that match the other terms are read.
+  conditions.sort((a, b) => Number(a.readsRecords ?? false) - Number(b.readsRecords ?? false));
   return {
     terms,
     states,
-    readsRecords: labels.length > 0,
+    readsRecords: conditions.some(({ readsRecords }) => readsRecords),
+    cause: conditions.find(({ cause }) => cause)?.cause,
     matches: (row) => conditions.every(({ matches }) => matches(row)),
     // All conditions must hold, so it does not matter which of two gives a hint.
     hints: Object.assign({}, ...conditions.map(({ hints }) => hints)),
@@ -228,7 +254,7 @@ function matchLabel(term: string, { readLabels }: QueryContext): Condition {
     const labels = readLabels?.(row) ?? {};
     return Object.hasOwn(labels, name) && (value === undefined || labels[name] === value);
   };
-  return { matches };
+  return { matches, readsRecords: true };
 }
 
 /** An empty value is an error: `owner:$UNSET` in a script must not match every owner. */

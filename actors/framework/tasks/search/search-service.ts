@@ -16,9 +16,12 @@ import { listRolePath } from '#protocol/resources/role-names.ts';
 import { findServiceName } from '#protocol/tasks/service-tasks.ts';
 import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { SearchReply, SearchRequest } from '#protocol/tasks/task-search.ts';
+import { isFinal } from '#protocol/tasks/task-states.ts';
 import { getInstanceIndex } from '#protocol/tasks/text/task-label.ts';
+import { findScheduleName } from '../cron/runs.ts';
 import { isCall } from '../model/calls.ts';
 import { generateId } from '../model/identity.ts';
+import { getHoldCause } from '../model/task.ts';
 import { CallMatches } from './call-matches.ts';
 import { HistoryIndex } from './history-index.ts';
 import { LiveIndex } from './live-index.ts';
@@ -64,8 +67,9 @@ export class SearchService {
   private readonly lists = new Map<string, CachedList>();
   /** No column marks the task of a service, so its record is read once. */
   private readonly serviceVerdicts = new WeakMap<Columns, boolean>();
-  /** Nor does one have the labels. */
+  /** Nor does one have the labels, or the schedule. */
   private readonly labels = new WeakMap<Columns, TaskRequest['labels']>();
+  private readonly schedules = new WeakMap<Columns, string | undefined>();
   private readonly running = new OwnerCounts();
   private nextId = 0;
   private release: Timer | undefined;
@@ -117,8 +121,20 @@ export class SearchService {
             () => this.deps.taskStore.findListed(row)?.request.labels,
           )
         : undefined;
-    const nowMs = this.deps.clock.wallMs();
-    return parseQuery(terms, { me: caller.name, nowMs, findInstance, readLabels });
+    const findHoldCause = ({ id, state }: Columns) => {
+      const task = isFinal(state) ? undefined : this.deps.taskStore.get(id as TaskId);
+      return task && getHoldCause(task);
+    };
+    const readSchedule = (row: Columns) =>
+      this.schedules.getOrInsertComputed(row, () => {
+        // Every run has an idempotency key, which an element shares with its array.
+        const id = row.array || row.id;
+        if (!id.startsWith('key-')) return undefined;
+        const task = this.deps.taskStore.findListed({ id, number: row.number });
+        return task && findScheduleName(task);
+      });
+    const lookups = { findInstance, readLabels, findHoldCause, readSchedule };
+    return parseQuery(terms, { me: caller.name, nowMs: this.deps.clock.wallMs(), ...lookups });
   }
 
   private isOfService(row: Columns): boolean {

@@ -105,6 +105,8 @@ export class AgentRowCache {
       allocated: toAmounts(allocated),
       used: isUnreachable || agent === undefined ? {} : agent.used,
       registeredAtMs: agent?.registeredAtMs || undefined,
+      activeSinceMs:
+        entry.state === 'active' ? Math.max(agent!.sinceMs, agent!.repairedAtMs ?? 0) : undefined,
       unreachable: isUnreachable
         ? {
             sinceMs: toWallMs(agent?.lastSeenAtMs) ?? entry.downSinceMs,
