@@ -64,6 +64,26 @@ export function actionCases(fixture: () => Fixture): void {
     ]).toEqual([330, 1]);
   });
 
+  test('a range begins at the clicked task, wherever its row has moved', testOptions, async () => {
+    const held = { command: 'true', queue: 'moved', held: true };
+    killAtEnd('role:moved');
+    for (const name of ['a', 'b', 'c', 'd', 'e']) await submit({ ...held, name });
+    const { page, see, press } = await fixture().open('#/tasks?q=role:moved');
+    await see('5 tasks in 5 rows');
+    await page.click('[aria-label="Select a"]');
+    await press('Task');
+    await page.waitForSelector('#task-row-0 [aria-label="Select a"]');
+    await page.keyboard.down('Shift');
+    await page.click('[aria-label="Select b"]');
+    await page.keyboard.up('Shift');
+    await see('Kill: 2');
+    expect(await page.$('[aria-label="Select c"]:checked')).toBeNull();
+
+    await page.setViewport({ width: 390, height: 844 });
+    const kill = await page.$('.bulk-actions .danger');
+    expect((await kill!.boundingBox())!.height).toBe(44);
+  });
+
   test("logging out forgets the user's draft and search", testOptions, async () => {
     const [first, second] = [await addUser('kim'), await addUser('lou')];
     const { page, see, press, fill } = await fixture().open(`#login=${btoa(`kim:${first}`)}`);
@@ -71,11 +91,20 @@ export function actionCases(fixture: () => Fixture): void {
     await go(page, '#/submit');
     await fill('#field-command', 'echo private');
     await go(page, '#/tasks?q=private');
+    await see('No task matches');
+    await press('Overview');
     await press('kim');
     await press('Log out');
     await expect.poll(() => page.url()).not.toContain('private');
     await go(page, `#login=${btoa(`lou:${second}`)}`);
     await see('lou', '.user-menu');
+    // The entries are kim's Overview, search and form.
+    for (let entry = 0; entry < 3; entry++) {
+      await page.evaluate(
+        `new Promise((resolve) => { onpopstate = () => setTimeout(resolve); history.back(); })`,
+      );
+      await expect.poll(() => page.evaluate('location.hash')).toBe('#/overview');
+    }
     await go(page, '#/submit');
     await see('Enter a command to see');
     const { taskId } = await submit({ name: 'plain', command: 'true' });

@@ -142,16 +142,18 @@ export function remedyCases(fixture: () => Fixture): void {
     spare!.kill('SIGSTOP');
     await waitForCount('name:stranded state:unreachable', 2);
     const { page, see, press } = await fixture().open('');
-    await press('Requeue 2 tasks');
-    await see('will run twice');
-    await press('Yes, requeue 2 tasks');
+    await press('Requeue 1 task');
+    await see('will run twice. 1 will be skipped');
+    await press('Yes, requeue 1 task');
     await see('1 requeued; 1 skipped: ', OUTCOME);
     await waitForCount('name:stranded state:TASK_RUNNING', 1);
+    await see('Mark as gone', '.problems');
+    await page.evaluate(`location.hash = '#/agents/spare'`);
+    await see('Unreachable since');
     await press('Mark as gone');
     await see('spare can never register again');
     await press('Yes, mark as gone');
-    await page.waitForSelector('.problems h3::-p-text(spare)', { hidden: true });
-    await see('spare is marked as gone.', OUTCOME);
+    await see('permanently removed. spare is marked as gone. It had ');
     expect(await listAgentStates()).toEqual(['first active', 'spare gone']);
     await waitForCount('name:stranded state:lost', 1);
     expect(await count('name:stranded state:TASK_RUNNING')).toBe(1);
@@ -189,6 +191,10 @@ export function remedyCases(fixture: () => Fixture): void {
     await waitForCandidates(2);
 
     const { page, see, press } = await open('');
+    await see('Release 3 tasks');
+    await page.click('.problems [href="#/tasks?q=cause:repeat"]');
+    await see('3 tasks in 3 rows');
+    await press('Overview');
     await press('Release 3 tasks');
     await press('Yes, release 3 tasks');
     await waitForCount('name:repeated state:finished', handled + 3);

@@ -81,6 +81,12 @@ export function serviceCases(fixture: () => Fixture): void {
       await call('volume.create', { name: 'uploads', sizeMiB: 8 });
       await see('uploads Free', '.list-page');
       await expectAccessible(opened);
+      await opened.page.setViewport({ width: 390, height: 844 });
+      const getBox = async (tag: string) =>
+        (await (await opened.page.$(`[data-label=Agent] ${tag}`))!.boundingBox())!;
+      const [agent, host] = [await getBox('a'), await getBox('small')];
+      expect(host.x).toBeGreaterThan(agent.x + agent.width + 1);
+      await opened.page.setViewport({ width: 1440, height: 900 });
       await call('volume.remove', { name: 'uploads' });
       await see('There are no volumes yet');
 
@@ -97,6 +103,8 @@ export function serviceCases(fixture: () => Fixture): void {
       await see('nightly Failing View the failed run failed', '.list-page');
       await see('1 Jan 00:00 UTC', '[data-label="Next run"]');
       await expectAccessible(opened);
+      await press('All runs');
+      await see('nightly failed', '#task-row-0');
       await call('cron.remove', { name: 'nightly' });
 
       const ports = [

@@ -10,7 +10,7 @@ import { type Content, html } from '../../ui/html.ts';
 import { sendRequest } from '../api/connection.ts';
 import { denyUnlessOperator, hasPermission } from '../api/permissions.ts';
 import { usePolling, useRequest } from '../api/use-request.ts';
-import { Action, type ActionProps } from '../components/action.ts';
+import { Action } from '../components/action.ts';
 import { ChartLink } from '../components/chart-link.ts';
 import { Command } from '../components/command.ts';
 import {
@@ -28,7 +28,9 @@ import { Prose } from '../lists/prose.ts';
 import { listVolumes } from '../lists/volumes.ts';
 import { rowKeys, useKeys } from '../navigation/keys.ts';
 import { buildHref } from '../navigation/route.ts';
+import { BulkButton } from '../tasks/list/bulk-button.ts';
 import { AllocationBar, formatAllocation } from './allocation.ts';
+import { GoneButton } from './gone-button.ts';
 import { agentStates } from './states.ts';
 
 const TASKS_SHOWN = 200;
@@ -46,6 +48,7 @@ export function Agent({ id }: { id: string }): VNode {
   const volumes = usePolling('volumes', listVolumes, { everyMs: 10_000 }).value ?? [];
   const { agents = [] } = result.value ?? {};
   const agent = agents.find(({ state }) => state === 'active') ?? agents[0];
+  const [outcome, setOutcome] = useState<string>();
   useKeys(rowKeys);
   if (agent === undefined)
     return html`<${Panel} title=${id} result=${result}>
@@ -64,7 +67,8 @@ export function Agent({ id }: { id: string }): VNode {
       <${Panel} title=${getAgentName(agentId)} note=${`on ${hostname}`} side=${html`<${ChartLink} of=${[`agent.${agentId}`]} />`}>
         <p class="pad status-summary"><${StatusIcon} kind=${agentStates[state].icon} /><span>${agentStates[state].label}${formatStateDetails(agent)}</span></p>
         ${reasons.map((reason) => reason && html`<div class="pad status-summary"><${StatusIcon} kind="warn" /><${Prose} text=${reason} /></div>`)}
-        ${state !== 'gone' && html`<${DrainControls} agent=${agent} />`}
+        <div role="status">${outcome && html`<p class="pad"><b>${outcome}</b></p>`}</div>
+        ${state !== 'gone' && html`<${Controls} agent=${agent} report=${setOutcome} />`}
       <//>
       <${RunningTasks} agentId=${agentId} />
     </div>
@@ -108,7 +112,7 @@ function formatStateDetails({ state, attempts, drain, unreachable, ...agent }: A
     return drain!.untilMs === undefined
       ? `${since(drain!.sinceMs)}: accepts no new tasks; waiting for ${tasks} to end.`
       : `${since(drain!.sinceMs)}: any of its ${tasks} still running at ${formatTime(drain!.untilMs)} will be requeued.${drain!.acceptsTasks ? ' Tasks whose time limit ends earlier may still start.' : ''}`;
-  if (state !== 'unreachable') return `${since(agent.registeredAtMs)}.`;
+  if (state !== 'unreachable') return `${since(agent.activeSinceMs ?? agent.registeredAtMs)}.`;
   // There is no deadline if a task waits without a limit, or this leader has never seen the agent.
   if (unreachable?.untilMs === undefined) return `${since(unreachable?.sinceMs)}.`;
   // The agent of a known host is not removed when the wait ends. Only its tasks are given up.
@@ -119,17 +123,13 @@ function formatStateDetails({ state, attempts, drain, unreachable, ...agent }: A
   return `${since(unreachable.sinceMs)}: unless it reconnects, it will be removed at ${formatTime(unreachable.untilMs, true)}${affected}.`;
 }
 
-export function getGoneAction(agentId: string): ActionProps {
-  const name = getAgentName(agentId);
-  const run = async () => {
-    const { services } = await sendRequest('cluster.gone', { agentId });
-    return `${name} is marked as gone.${services ? ` Affected services: ${services.join(', ')}.` : ''}`;
-  };
-  const confirm = `${name} can never register again. All its tasks count as lost, and are requeued if they allow it.`;
-  return { label: 'Mark as gone', kind: 'danger', confirm, run };
-}
-
-function DrainControls({ agent }: { agent: AgentRow }): VNode {
+function Controls({
+  agent,
+  report,
+}: {
+  agent: AgentRow;
+  report: (outcome: string) => void;
+}): VNode {
   const { agentId, state, drain, attempts, launchProblems } = agent;
   const [within, setWithin] = useState('');
   const isDrained = drain !== undefined;
@@ -157,7 +157,11 @@ function DrainControls({ agent }: { agent: AgentRow }): VNode {
           subject=${within} confirm=${evictsTasks ? `Up to ${pluralize(attempts, 'task')} will be killed and requeued.` : undefined}
         />`
       }
-      ${state === 'unreachable' && html`<${Action} key="gone" ...${getGoneAction(agentId)} denied=${denyUnlessOperator()} />`}
+      ${
+        state === 'unreachable' &&
+        html`<${BulkButton} request=${{ do: 'requeue', search: `state:unreachable agent:${agentId}` }} report=${report} />
+          <${GoneButton} agentId=${agentId} report=${report} />`
+      }
     </div>
     <div class="pad"><${Command} text=${`mesozoo agent ${command}`} /></div>`;
 }
@@ -182,11 +186,12 @@ function RunningTasks({ agentId }: { agentId: string }): Content {
               attemptId,
               frameworkId,
               name,
+              instance,
               booked,
               used,
               revocable,
             }) => html`<tr key=${attemptId}>
-              <td class="name"><a data-row href=${frameworkId === 'tasks' ? buildHref('task', taskId) : buildHref('frameworks', frameworkId)}>${name}${frameworkId === 'tasks' && /_\d+$/.exec(taskId)?.[0]}</a>${revocable && html` <small>revocable</small>`}</td>
+              <td class="name"><a data-row href=${frameworkId === 'tasks' ? buildHref('task', taskId) : buildHref('frameworks', frameworkId)}>${name}${instance !== undefined && `[${instance}]`}${frameworkId === 'tasks' && /_\d+$/.exec(taskId)?.[0]}</a>${revocable && html` <small>revocable</small>`}</td>
               <td class="right">${used?.cpus === undefined ? '–' : formatNumber(used.cpus)} <small>of ${formatNumber(booked.cpus)}</small></td>
               <td class="right">${used ? formatMebibytes(used.memMiB) : '–'} <small>of ${formatMebibytes(booked.memMiB)}</small></td>
               ${hasGpus && html`<td class="right">${(used && formatGpuUsage(used)) || '–'}</td>`}

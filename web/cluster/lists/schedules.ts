@@ -34,6 +34,12 @@ function assess({ paused, failure, overdueAtMs = Infinity }: ScheduleView): Appe
   return overdueAtMs < clusterNowMs() ? ['warn', 'Overdue'] : ['done', 'Active'];
 }
 
+/** `schedule:` reads the record of each task that the other terms match, so these narrow it. */
+function toRunsQuery({ name, owner, task, job }: ScheduleView): string {
+  const terms = `schedule:${name} owner:${owner}`;
+  return job === undefined ? `${terms} name:${task.name}` : terms;
+}
+
 function toRow(view: ScheduleView): ListRow {
   const { id, name, owner, service, schedule, timeZone, lastRun, lastSkipped, nextAtMs } = view;
   const state = assess(view);
@@ -50,7 +56,7 @@ function toRow(view: ScheduleView): ListRow {
     message: wasSkipped ? `the last run was skipped: ${lastSkipped.reason}` : undefined,
     cells: html`<td><b>${name}</b></td>
       <td><${State} of=${state} />${failed && html`<a class="link" href=${buildHref('task', String(failed))}>View the failed run</a>`}</td>
-      <td data-label="Last run">${run ?? '–'}</td>
+      <td data-label="Last run">${run ?? '–'}${run && html` · <a class="link" href=${buildHref('tasks', '', { q: toRunsQuery(view) })} aria-label=${`All runs of ${name}`}>All runs</a>`}</td>
       <td data-label="Last success">${showTime(view.lastSuccess?.atMs)}</td>
       <td data-label="Next run">${showTime(nextAtMs)}</td>
       <td class="optional"><code>${schedule}</code> <small>${timeZone}</small></td>

@@ -38,6 +38,20 @@ export function trackRoute(): void {
   addEventListener('blur', flushPendingWrite);
 }
 
+/**
+ * Marks the current entry of the browser's history as this user's. If it is another user's, shows
+ * the Overview instead: an address may have a search or the name of a file, and a page cannot
+ * delete the entries to which Back leads.
+ */
+export function claimRoute(user: string): void {
+  const claimedBy: string | undefined = history.state?.user;
+  if (claimedBy === user) return;
+  history.replaceState({ user }, '', claimedBy && buildHref('overview'));
+  if (claimedBy === undefined) return;
+  cancelPendingWrite();
+  route.value = parseRoute(location.hash);
+}
+
 export function buildHref(view: string, id = '', query: Query = {}): string {
   const entries = Object.entries(query).filter(([, value]) => value);
   const pairs = entries
@@ -64,7 +78,7 @@ export function navigate(href: string, { replace = false } = {}): void {
 }
 
 function flushPendingWrite(): void {
-  if (pendingWrite !== undefined) history.replaceState(null, '', pendingWrite.href);
+  if (pendingWrite !== undefined) history.replaceState(history.state, '', pendingWrite.href);
   cancelPendingWrite();
 }
 

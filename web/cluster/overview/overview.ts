@@ -26,7 +26,7 @@ import {
   shareLegend,
   useRoles,
 } from '../roles/shares.ts';
-import { StateIcon, TaskNumber, TaskStatus } from '../tasks/states.ts';
+import { isHeldArray, StateIcon, TaskNumber, TaskStatus } from '../tasks/states.ts';
 import { type Alert, getProblemAlerts, getTaskRows } from './alerts.ts';
 import { loadFailureAlerts, RECENT_FAILURES_QUERY } from './failures.ts';
 import { Remedies } from './remedies.ts';
@@ -142,7 +142,7 @@ function MyTasks(): VNode {
     <ol>
       ${rows.map(
         (row) => html`<li key=${row.taskId}>
-          <${StateIcon} state=${row.state} />
+          <${StateIcon} state=${isHeldArray(row) ? 'TASK_BLOCKED' : row.state} />
           <a data-row href=${buildHref('task', row.taskId)}><${TaskNumber} task=${row} />${row.name}</a>
           <${TaskStatus} row=${row} />
           ${row.endedAtMs ? html`<${Clock} atMs=${row.endedAtMs} />` : html`<${Since} atMs=${row.startedAtMs ?? row.submittedAtMs} />`}

@@ -2,25 +2,13 @@
 import { getAgentName } from '../../../protocol/agents/agent-ids.ts';
 import type { Problem } from '../../../protocol/cluster/problems.ts';
 import type { HoldCause } from '../../../protocol/tasks/hold-causes.ts';
-import type { TaskReplies } from '../../../protocol/tasks/task-api.ts';
 import { type Content, html } from '../../ui/html.ts';
-import { getGoneAction } from '../agents/agent.ts';
-import { asApiError } from '../api/api-error.ts';
+import { GoneButton } from '../agents/gone-button.ts';
 import { sendRequest } from '../api/connection.ts';
 import { hasPermission } from '../api/permissions.ts';
-import { useRequest } from '../api/use-request.ts';
 import { Action, type ActionProps } from '../components/action.ts';
-import { pluralize } from '../components/format.ts';
 import { buildHref } from '../navigation/route.ts';
-import { formatBulkReply } from '../tasks/list/bulk-actions.ts';
-
-const IDS_PER_LINK = 300;
-
-interface BulkRequest {
-  readonly do: 'release' | 'retry' | 'kill';
-  readonly search?: string;
-  readonly cause?: HoldCause;
-}
+import { BulkButton, type BulkRequest } from '../tasks/list/bulk-button.ts';
 
 export interface RemediesProps {
   readonly problem: Problem;
@@ -30,20 +18,20 @@ export interface RemediesProps {
 
 /** Shows only what the user may do: a dry run finds the tasks that they control. */
 export function Remedies({ problem, report }: RemediesProps): Content {
+  const { code, agentId } = problem;
   const request = findBulkRequest(problem);
-  const { value: found } = useRequest('task.bulk', request && { ...request, dryRun: true });
-  const hasTasks = request !== undefined && found !== undefined && found.count > 0;
-  const actions = [
-    ...(hasTasks ? [getTaskAction(problem, request, found)] : []),
-    ...(hasPermission('operate') ? listHostActions(problem) : []),
-  ];
-  const buttons = actions.map(
+  const isOperator = hasPermission('operate');
+  // A release by cause takes only the caller's own tasks, unless that is an operator.
+  const q = request?.cause && `cause:${request.cause}${isOperator ? '' : ' owner:me'}`;
+  const link =
+    q && html`<a class="button" data-row href=${buildHref('tasks', '', { q })}>View tasks</a>`;
+  const hostButtons = (isOperator ? listHostActions(problem) : []).map(
     (action) =>
       html`<${Action} key=${action.label} ...${action} run=${async () => void report(await action.run())} />`,
   );
-  if (!hasTasks || request.cause === undefined) return buttons;
-  const q = `id:${found.taskIds.slice(0, IDS_PER_LINK).join()}`;
-  return html`${buttons}<a class="button" data-row href=${buildHref('tasks', '', { q })}>View tasks</a>`;
+  return html`${request && html`<${BulkButton} request=${request} report=${report}>${link}<//>`}
+    ${isOperator && code === 'TASK_UNREACHABLE' && agentId && html`<${GoneButton} agentId=${agentId} report=${report} />`}
+    ${hostButtons}`;
 }
 
 function findBulkRequest({ code, object, tasks = [] }: Problem): BulkRequest | undefined {
@@ -52,64 +40,12 @@ function findBulkRequest({ code, object, tasks = [] }: Problem): BulkRequest | u
   if (code === 'TASK_HELD') return { do: 'release', search: `id:${name}` };
   if (tasks.length === 0) return undefined;
   const search = `id:${tasks.join()}`;
-  // There is no bulk requeue. Whoever may kill a task may also requeue it.
-  if (code === 'TASK_UNREACHABLE') return { do: 'kill', search: `state:unreachable ${search}` };
+  if (code === 'TASK_UNREACHABLE') return { do: 'requeue', search: `state:unreachable ${search}` };
   return code === 'AGENT_FAULT' ? { do: 'retry', search } : undefined;
 }
 
-function getTaskAction(
-  { tasks = [] }: Problem,
-  request: BulkRequest,
-  found: TaskReplies['bulk'],
-): ActionProps {
-  const identify = ({ count, taskIds }: TaskReplies['bulk']) => `${count} ${taskIds}`;
-  const subject = identify(found);
-  const count = pluralize(found.count, 'task');
-  if (request.do === 'kill') {
-    const confirm = 'What still runs on that host will run twice.';
-    return { label: `Requeue ${count}`, subject, confirm, run: () => requeue(tasks) };
-  }
-  const run = async () => {
-    // The cluster may have held further tasks since they were counted.
-    if (identify(await sendRequest('task.bulk', { ...request, dryRun: true })) !== subject)
-      return 'Nothing was done, because the tasks have changed meanwhile.';
-    const done = request.do === 'retry' ? 'resubmitted' : 'released';
-    return formatBulkReply(await sendRequest('task.bulk', request), done);
-  };
-  const confirm = request.cause && 'Work that was done already will be done again.';
-  return {
-    label: `${request.do === 'retry' ? 'Retry' : 'Release'} ${count}`,
-    subject,
-    confirm,
-    run,
-  };
-}
-
-/** A refusal, as for a task that forbids it, does not keep the other tasks from being requeued. */
-async function requeue(numbers: readonly string[]): Promise<string> {
-  let count = 0;
-  const reasons: string[] = [];
-  for (const taskId of numbers) {
-    const { state, redacted } = await sendRequest('task.get', { taskId });
-    // A task that was requeued meanwhile may be running elsewhere by now.
-    if (state !== 'TASK_UNREACHABLE' || redacted) continue;
-    try {
-      await sendRequest('task.requeue', { taskId });
-      count += 1;
-    } catch (error) {
-      if (asApiError(error).isTransient) throw error;
-      reasons.push(asApiError(error).message);
-    }
-  }
-  const skipped =
-    reasons[0] === undefined ? undefined : { count: reasons.length, reason: reasons[0] };
-  return formatBulkReply({ count, taskIds: [], skipped }, 'requeued');
-}
-
 function listHostActions({ code, agentId, tasks }: Problem): readonly ActionProps[] {
-  if (agentId === undefined) return [];
-  if (code === 'TASK_UNREACHABLE') return [getGoneAction(agentId)];
-  if (code !== 'AGENT_FAULT') return [];
+  if (agentId === undefined || code !== 'AGENT_FAULT') return [];
   const name = getAgentName(agentId);
   const change = (verb: 'drain' | 'undrain', outcome: string) => async () => {
     await sendRequest(`cluster.${verb}`, { agentId });

@@ -116,7 +116,7 @@ const cpusUsedRevocably: Metric = [
 ];
 /** Shown only if there were any in the last hour. */
 const neverStarted: Metric = [
-  'Ended without a start',
+  'Never started',
   'not in TSR',
   (ratios) => ratios.tasksNeverStarted ?? null,
   (count) => formatNumber(count ?? 0),

@@ -30,6 +30,11 @@ export function StateLabel({ state }: { state: TaskState }): VNode {
   return html`<span class=${groupOfState[state] === 'failed' ? 'failed' : ''}>${formatStateName(state)}</span>`;
 }
 
+/** An array keeps the state "running" from its first launch, also while it is held and runs nothing. */
+export function isHeldArray({ array }: { readonly array?: ArrayView | undefined }): boolean {
+  return array?.held === true && array.running === 0;
+}
+
 /** For example `running on agent-1`, `queued: it is held` or `212 unsuccessful, 196 running`. */
 export function TaskStatus({ row }: { row: TaskRow }): VNode {
   const { state, statusText, array, startedAtMs, endedAtMs } = row;

@@ -10,7 +10,7 @@ import {
 import type { TaskRow } from '../../../../protocol/tasks/task-search.ts';
 
 const STATE_TERM = /^state:/i;
-const CALLS_TERM = /^((kind|function|key|label|id):|(call|key)-[\da-f-]{6,}$|\d+$)/i;
+const CALLS_TERM = /^((kind|function|key|label|id|cause|schedule):|(call|key)-[\da-f-]{6,}$|\d+$)/i;
 
 const splitTerms = (text: string) => text.split(/\s+/).filter((term) => term !== '');
 
@@ -50,7 +50,7 @@ export function toggleTerm(text: string, term: string): string {
 export function dropIncompleteTerm(text: string): string {
   return splitTerms(
     text.replace(
-      /(^|\s)(state|role|owner|agent|since|before|name|id|kind|function|key|label):$/i,
+      /(^|\s)(state|role|owner|agent|since|before|name|id|kind|function|key|label|cause|schedule):$/i,
       '',
     ),
   ).join(' ');

@@ -90,9 +90,9 @@ export function Tasks(): VNode {
     element.focus();
     setCursor(to);
   };
-  const select = (from: number, to: number) => {
-    selector.toggleRange(from, to);
-    setCursor(to);
+  const select = (index: number, isRange = false) => {
+    selector.toggle(index, isRange);
+    setCursor(index);
   };
   const setOpen = (row: TaskRow | undefined, isOpen: boolean) => {
     const id = row?.array === undefined ? row?.arrayId : row.taskId;
@@ -113,7 +113,7 @@ export function Tasks(): VNode {
   useKeys({
     j: ['Next row', step(1)],
     k: ['Previous row', step(-1)],
-    x: ['Select this row', () => select(cursor, cursor)],
+    x: ['Select this row', () => select(cursor)],
     a: ['Select all matches', selectAll],
     Escape: ['Clear the selection', clear],
     Enter: ['Open this task', openTask],
@@ -128,7 +128,7 @@ export function Tasks(): VNode {
     PageUp: () => moveTo(cursor - countVisibleRows()),
     Home: () => moveTo(0),
     End: () => moveTo(rowCount - 1),
-    ' ': () => select(cursor, cursor),
+    ' ': () => select(cursor),
   };
   const onKeyDown = (event: KeyboardEvent) => {
     if (event.target !== grid.current || !(event.key in gridKeys)) return;
@@ -138,7 +138,7 @@ export function Tasks(): VNode {
 
   const rowHandlers = useRef<RowHandlers>(undefined);
   rowHandlers.current = {
-    select: (index, isRange) => select(isRange ? cursor : index, index),
+    select,
     fold: (index, isOpen) => setOpen(taskAt(index), isOpen),
   };
   const first = Math.min(visible.first, rowCount);

@@ -1,15 +1,13 @@
 /** The selected tasks of the list, and the searches that match exactly those. */
 import { useRef, useState } from 'preact/hooks';
-import { limits } from '../../../../protocol/core/limits.ts';
 import type { TaskRow } from '../../../../protocol/tasks/task-search.ts';
 import { asApiError } from '../../api/api-error.ts';
 import { sendRequest } from '../../api/connection.ts';
 import { formatNumber } from '../../components/format.ts';
+import { findRange, RANGE_ROWS_MAX } from './row-range.ts';
 import type { TaskSelection } from './search-text.ts';
 import type { ListPage, ListQuery } from './use-list.ts';
 
-/** Each few hundred selected rows cost a search of their own. */
-const SELECTED_MAX = 5_000;
 const NONE: TaskSelection = new Map();
 
 export interface Selector {
@@ -17,8 +15,8 @@ export interface Selector {
   /** Set while a change is being loaded, or if it has failed. No action may be offered then. */
   readonly notice: string | undefined;
   has(taskId: string | undefined): boolean;
-  /** Gives a range of rows the opposite of the state that the row at `to` has. */
-  toggleRange(from: number, to: number): void;
+  /** With `isRange`, the rows from the task that was toggled last get the same state as this one. */
+  toggle(index: number, isRange: boolean): void;
   toggleAll(): void;
   clear(): void;
 }
@@ -30,6 +28,7 @@ export function useSelection(listQuery: ListQuery, page: ListPage | undefined): 
   if (stored !== undefined && stored.search !== search) store(undefined);
   const { selection = NONE, notice } = stored?.search === search ? stored : {};
   const lastChange = useRef(0);
+  const lastToggled = useRef<{ search: string; taskId: string }>(undefined);
   const change = async (next: TaskSelection | Promise<TaskSelection>) => {
     const number = ++lastChange.current;
     const settle = (selection: TaskSelection, notice?: string) =>
@@ -43,8 +42,8 @@ export function useSelection(listQuery: ListQuery, page: ListPage | undefined): 
       settle(NONE, `Nothing is selected: ${reason}.`);
     }
   };
-  const toggleRange = (from: number, to: number) => {
-    const clicked = page?.rows[to - page.offset];
+  const toggle = (index: number, isRange: boolean) => {
+    const clicked = page?.rows[index - page.offset];
     if ('upTo' in selection || clicked === undefined || page!.search !== search) return;
     const apply = (rows: ListPage['rows']) => {
       const next = new Map(selection);
@@ -53,22 +52,21 @@ export function useSelection(listQuery: ListQuery, page: ListPage | undefined): 
         else next.set(row.taskId, row);
       return next;
     };
-    const [first, end] = [Math.min(from, to), Math.max(from, to) + 1];
-    const { offset, rows } = page!;
-    const isLoaded = first >= offset && end <= offset + rows.length;
-    void change(
-      isLoaded
-        ? apply(rows.slice(first - offset, end - offset))
-        : readRows({ ...listQuery, open: [...page!.open] }, page!, first, end).then(apply),
-    );
+    const from = isRange && lastToggled.current?.search === search && lastToggled.current.taskId;
+    lastToggled.current = { search, taskId: clicked.taskId };
+    void change(from ? readRange(listQuery, page!, from, index).then(apply) : apply([clicked]));
+  };
+  const replace = (next: TaskSelection | Promise<TaskSelection>) => {
+    lastToggled.current = undefined;
+    void change(next);
   };
   return {
     selection,
     notice,
     has: (taskId) => 'upTo' in selection || selection.has(taskId ?? ''),
-    toggleRange,
-    toggleAll: () => void change('upTo' in selection ? NONE : selectAll(search)),
-    clear: () => void change(NONE),
+    toggle,
+    toggleAll: () => replace('upTo' in selection ? NONE : selectAll(search)),
+    clear: () => replace(NONE),
   };
 }
 
@@ -78,18 +76,17 @@ async function selectAll(search: string): Promise<TaskSelection> {
 }
 
 /** Reads rows of the list that the user sees. Throws a RangeError if it cannot have all of them. */
-async function readRows(query: ListQuery, { listId }: ListPage, first: number, end: number) {
-  if (end - first > SELECTED_MAX)
-    throw new RangeError(
-      `a range has at most ${formatNumber(SELECTED_MAX)} rows; narrow the search, and select all matches`,
-    );
-  const rows: ListPage['rows'][number][] = [];
-  for (let offset = first; offset < end; offset += limits.listPage) {
-    const limit = Math.min(limits.listPage, end - offset);
-    const reply = await sendRequest('task.search', { ...query, listId, offset, limit });
+async function readRange(query: ListQuery, page: ListPage, fromId: string, to: number) {
+  const { listId, open } = page;
+  const rows = await findRange(page, fromId, to, async (offset, limit) => {
+    const request = { ...query, open: [...open], listId, offset, limit };
+    const reply = await sendRequest('task.search', request);
     if (reply.listId !== listId)
       throw new RangeError('the list has changed; select the rows again');
-    rows.push(...reply.rows);
-  }
-  return rows;
+    return reply.rows;
+  });
+  if (rows !== undefined) return rows;
+  throw new RangeError(
+    `the row that you clicked before is hidden, or more than ${formatNumber(RANGE_ROWS_MAX)} rows away; narrow the search, and select all matches`,
+  );
 }

@@ -19,7 +19,7 @@ import { Clock, Since } from '../../components/time.ts';
 import { buildHref, route } from '../../navigation/route.ts';
 import { renderApplicationLinks } from '../application.ts';
 import { SchedulingExplanation, toSentence } from '../explanation.ts';
-import { formatTaskName, StateIcon, StateLabel, TaskNumber } from '../states.ts';
+import { formatTaskName, isHeldArray, StateIcon, StateLabel, TaskNumber } from '../states.ts';
 import { TaskActions } from './actions.ts';
 import { CallData, CallSettings, RunLink } from './call.ts';
 import { Change } from './change.ts';
@@ -128,6 +128,7 @@ function LoadedTask({ task, explanation, retriedAs, alreadyRetried }: TaskDetail
 function Title({ task }: { task: TaskView }): VNode {
   const { taskId, name, state, owner, request, attempt, history, endedAtMs } = task;
   const arrayId = task.array === undefined ? /^(.+)_\d+$/.exec(taskId)?.[1] : undefined;
+  const isHeld = isHeldArray(task);
   const { retryOf, service, instance } = request.labels ?? {};
   const link = (view: string, id: string, text: string, query = {}) =>
     html`<a href=${buildHref(view, id, query)}>${text}</a>`;
@@ -151,11 +152,12 @@ function Title({ task }: { task: TaskView }): VNode {
   return html`<div>
     <div class="task-title">
       <h2><${TaskNumber} task=${task} />${formatTaskName({ name, taskId, arrayId })}</h2>
-      <p><${StateIcon} state=${state} /> <span role="status"><${StateLabel} state=${state} /></span>
+      <p><${StateIcon} state=${isHeld ? 'TASK_BLOCKED' : state} /> <span role="status">${isHeld ? 'held' : html`<${StateLabel} state=${state} />`}</span>
         ${groupOfState[state] === 'running' && attempt && html` on ${link('agents', attempt.agentId, getAgentName(attempt.agentId))}`}
         ${
           endedAtMs === undefined
-            ? html` for <b><${Since} atMs=${history.at(-1)?.atMs ?? task.submittedAtMs} /></b>`
+            ? !isHeld &&
+              html` for <b><${Since} atMs=${history.at(-1)?.atMs ?? task.submittedAtMs} /></b>`
             : html` at <b><${Clock} atMs=${endedAtMs} /></b>`
         }
       </p>
