@@ -3,14 +3,14 @@ import { getTaskId } from '#protocol/core/ids.ts';
 import { hasPassed } from '#protocol/tasks/check-results.ts';
 import type { StatsRequest, TaskStats } from '#protocol/tasks/exec-api.ts';
 import type { TaskReplies } from '#protocol/tasks/task-api.ts';
-import type { CatalogPublisher } from '../agents/catalog-publisher.ts';
+import type { ServiceListener } from '../../client/system/service-host.ts';
 import type { Agent } from '../model/agent.ts';
 import type { Launch } from '../model/launch.ts';
 import type { AgentRegistry } from '../state/agent-registry.ts';
 
 interface StatsDeps {
   readonly agents: AgentRegistry;
-  readonly catalog: Pick<CatalogPublisher, 'listener'>;
+  readonly catalog: { readonly listener?: Pick<ServiceListener, 'findInstanceIndex'> | undefined };
 }
 
 /** `submittedId` is the id of the submitted task that `taskId` names, perhaps by its number. */
