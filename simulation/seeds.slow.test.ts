@@ -29,7 +29,10 @@ test.each(['quorum', 'cluster', 'late', 'frameworks', 'zookeeper'] as const)(
   },
 );
 
-// A change of the code can lead this seed elsewhere. The mutant `late-worker-death-excused` stays.
-test('a worker that dies before its agent is removed repeats no call', () => {
-  expect(run({ seed: 131_858_283, profile: 'calls' }).violations).toEqual([]);
+// A change of the code can lead these seeds elsewhere. The mutant `late-worker-death-excused` stays.
+test.each([
+  ['a worker that dies before its agent is removed repeats no call', 131_858_283],
+  ['a call that a standby forwards while its service is removed ends too', 10_636],
+])('%s', (_, seed) => {
+  expect(run({ seed, profile: 'calls' }).violations).toEqual([]);
 });

@@ -10,7 +10,12 @@ import type { WaitReply } from '#protocol/tasks/task-completion.ts';
 import type { CallChecker } from '../../checkers/calls/call-checker.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import { CLUSTER } from '../../nodes/node.ts';
-import type { CallRecords, RunInput, SubmittedCall } from '../../records/call-records.ts';
+import type {
+  CallInput,
+  CallRecords,
+  RunInput,
+  SubmittedCall,
+} from '../../records/call-records.ts';
 import { taskEnvironment } from '../../records/task-records.ts';
 import type { World } from '../../world/world.ts';
 import { transientCodes } from '../task-users/task-client.ts';
@@ -24,6 +29,10 @@ const CALLS_MAX = 50;
 /** More would only repeat themselves during an outage. */
 const OPEN_REQUESTS_MAX = 6;
 const RECENT_TASKS = 12;
+/** The share of the seeds in which calls wait for a throttle throughout. */
+const HELD_KEY_CHANCE = 0.5;
+/** The label of the call that holds the key, and never ends by itself. */
+export const HOLDER = 'holder';
 const ACTIONS = {
   keyless: 4,
   keyed: 3,
@@ -56,6 +65,7 @@ interface Request {
   readonly body: object;
   readonly isSentOnce?: boolean;
   readonly refusals?: readonly string[];
+  readonly onRefused?: () => void;
   // biome-ignore lint/suspicious/noExplicitAny: each sender knows its reply.
   readonly onReply?: (reply: any, sentMs: number) => void;
 }
@@ -85,6 +95,8 @@ export class CallClient implements Actor {
     this.requests = new RequestMultiplexer(this.ports);
     followLeadingMaster(this.ports);
     this.ports.clock.after(BEGIN_MS, () => this.next(this.options.random.pick([300, 600, 1000])));
+    if (this.options.world.random.fork('throttle holder').chance(HELD_KEY_CHANCE))
+      this.ports.clock.after(BEGIN_MS, () => this.holdKey());
   }
 
   endTurn(): void {
@@ -185,6 +197,28 @@ export class CallClient implements Actor {
     this.send(request);
   }
 
+  /** No call that is drawn outlasts a failover while another waits for its permit. */
+  private holdKey(): void {
+    const { records } = this.options;
+    const throttle = { key: 'held', atOnce: 1 };
+    const call = { function: 'plain', killGraceSeconds: 0.5, throttle };
+    const inputs: CallInput[] = [
+      { label: HOLDER, group: '' },
+      { label: 'waiter', group: '', ms: 0 },
+    ];
+    for (const { label } of inputs) records.submitted.set(label, { label, attempts: 1 });
+    const calls = inputs.map((input) => ({ input }));
+    const body = { call, calls, idempotencyKey: this.createKey() };
+    const submit = (): void =>
+      this.send({
+        endpoint: 'task.submitCalls',
+        body,
+        refusals: SUBMISSION_REFUSALS,
+        onRefused: () => this.isIssuing && this.ports.clock.after(200, submit),
+      });
+    submit();
+  }
+
   private acknowledge(submitted: SubmittedCall, taskId: string): void {
     this.options.checker.onAcknowledged(submitted, taskId);
     if (submitted.taskId !== undefined) return;
@@ -257,7 +291,7 @@ export class CallClient implements Actor {
 
   private send(request: Request): void {
     const { world, random } = this.options;
-    const { endpoint, body, isSentOnce, refusals, onReply } = request;
+    const { endpoint, body, isSentOnce, refusals, onRefused, onReply } = request;
     const sentMs = world.nowMs;
     const payload = encode(body, 'json');
     this.openRequests++;
@@ -273,7 +307,8 @@ export class CallClient implements Actor {
       }
       this.openRequests--;
       if (outcome.kind === 'reply') onReply?.(outcome.value, sentMs);
-      else if (!isTransient && !refusals?.includes(error!.code))
+      else if (!isTransient && refusals?.includes(error!.code)) onRefused?.();
+      else if (!isTransient)
         world.violations.report(
           'task-reply-true',
           `${endpoint} ${JSON.stringify(body)} gets ${error!.code}: ${error!.message}`,

@@ -9,6 +9,7 @@ import { decode } from '#protocol/core/codec.ts';
 import { isWorker } from '#protocol/services/spec/worker-command.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { CallChecker } from '../../checkers/calls/call-checker.ts';
+import { CallReceiptChecker } from '../../checkers/calls/receipts.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import { isLeadingMaster } from '../../nodes/master.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
@@ -19,7 +20,8 @@ import type { World } from '../../world/world.ts';
 import { type Command, CommandClient } from '../services/command-client.ts';
 import type { TaskWorkload } from '../tasks.ts';
 import type { Workload } from '../workload.ts';
-import { CallClient } from './call-client.ts';
+import { CallClient, HOLDER } from './call-client.ts';
+import { CUT_OFF_MS, crashCutOffWorkers } from './cut-off-worker.ts';
 import { CallDrawer, declareFunctions } from './submissions.ts';
 import { order } from './workflow.ts';
 
@@ -33,6 +35,12 @@ const CRASH_CHANCE = 0.15;
 /** A leader shrinks the log in one turn, so this is the time for its election. */
 const SHRINKING_PROBES_MAX = 60;
 const WAITED_MAX = 50;
+/** The share of the seeds in which a worker dies on a host that is cut off, among the other faults. */
+const CUT_OFF_CHANCE = 0.2;
+/** The share of the holders of a key that end in this way after the faults, instead of by a kill. */
+const HOLDER_CUT_OFF_CHANCE = 0.7;
+/** Most failovers complete only after the faults, and the new leader must first hear its workers. */
+const HOLDER_PROBES = 3;
 
 export class CallWorkload implements Workload {
   readonly nodes: readonly ClusterNode[];
@@ -47,6 +55,8 @@ export class CallWorkload implements Workload {
   private release = 0;
   private probedAtMs = 0;
   private shrinkingProbes = 0;
+  private holderProbes = 0;
+  private killsHolderAtMs = Infinity;
 
   constructor(world: World, logOracle: LogOracle, tasks: TaskWorkload) {
     const random = world.random.fork('call workload');
@@ -57,6 +67,8 @@ export class CallWorkload implements Workload {
     this.random = random;
     this.checker = checker;
     logOracle.onSlot((slot) => checker.log.slot(slot));
+    const receipts = new CallReceiptChecker(world);
+    logOracle.onSlot((slot) => receipts.slot(slot));
     tasks.stateListeners.push({ onState: (id, { state }) => checker.commandStates.set(id, state) });
     const drawer = new CallDrawer(random.fork('calls'));
     const options = {
@@ -78,6 +90,7 @@ export class CallWorkload implements Workload {
     this.deploy();
     if (random.chance(0.6)) this.repeat(12_000, () => this.deploy());
     if (random.chance(0.3)) this.repeat(12_000, () => this.crashWorker());
+    this.cutOffAtStart();
   }
 
   stopIssuing(): void {
@@ -101,6 +114,9 @@ export class CallWorkload implements Workload {
     for (const { id, node, input, endedMs } of stored) {
       if (endedMs !== undefined || node.chart.killRequested) continue;
       if (node.run?.error?.name === 'WorkerDiedError') client.retryRun(id);
+      // A standby can forward a request long after its sender has given up, and no worker is left.
+      else if (this.stage === 'removing') client.command('kill', id);
+      else if (input.label === HOLDER) this.endHolder(id, node.attempt?.hostname);
       else if (input.ms === undefined) client.command('kill', id);
       else if (node.chart.held && this.stage === 'ending') client.command('release', id);
     }
@@ -224,6 +240,27 @@ export class CallWorkload implements Workload {
     const { taskProcesses } = this.random.pick(this.tasks.agents);
     const worker = taskProcesses.running().find(({ spec }) => isWorker(spec));
     if (worker !== undefined) taskProcesses.crashProcess(worker);
+  }
+
+  private cutOffAtStart(): void {
+    const random = this.world.random.fork('cut-off worker');
+    if (!random.chance(CUT_OFF_CHANCE)) return;
+    let startsLeft = random.integer(1, 3);
+    this.world.events.listen((hostname, event) => {
+      if (event === 'function started' && --startsLeft === 0 && this.stage === 'issuing')
+        crashCutOffWorkers(this.world, this.tasks, random, hostname);
+    });
+  }
+
+  private endHolder(id: string, hostname: string | undefined): void {
+    const { world, tasks } = this;
+    if (tasks.nodes.some(isLeadingMaster) && ++this.holderProbes === HOLDER_PROBES) {
+      const random = world.random.fork('cut-off holder');
+      const isCutOff = hostname !== undefined && random.chance(HOLDER_CUT_OFF_CHANCE);
+      if (isCutOff) crashCutOffWorkers(world, tasks, random, hostname);
+      this.killsHolderAtMs = world.nowMs + (isCutOff ? 2 * CUT_OFF_MS : 0);
+    }
+    if (world.nowMs >= this.killsHolderAtMs) this.user.process.actor!.command('kill', id);
   }
 
   private repeat(intervalMaxMs: number, action: () => void): void {
