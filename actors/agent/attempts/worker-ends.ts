@@ -5,9 +5,9 @@
  */
 import type { AttemptId } from '#protocol/core/ids.ts';
 import { limits } from '#protocol/core/limits.ts';
-import { toWorkerEnd } from '#protocol/tasks/calls/worker-end.ts';
 import type { WorkerEnd } from '#protocol/tasks/calls/worker-messages.ts';
 import { BoundedMap } from '../../shared/bounded-map.ts';
+import { toWorkerEnd } from '../../shared/worker-end.ts';
 import type { Journal } from '../checkpoint/journal.ts';
 import type { JournalRecord } from '../checkpoint/records.ts';
 import type { Status } from '../model/status.ts';

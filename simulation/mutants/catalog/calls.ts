@@ -83,7 +83,7 @@ export const callMutants: readonly Mutant[] = [
     description: 'A call whose start the journal has lost counts as one that has not started.',
     edits: [
       {
-        file: 'protocol/tasks/calls/worker-end.ts',
+        file: 'actors/shared/worker-end.ts',
         find: '(exitCode ?? signal) === undefined ? undefined : ',
         replace: '',
       },

@@ -1,9 +1,9 @@
 /** Turns what a worker reports, and the end of a worker, into events of its calls' statecharts. */
 
+import { toWorkerEnd } from '#actors/shared/worker-end.ts';
 import { shorten } from '#protocol/core/format.ts';
 import { limits } from '#protocol/core/limits.ts';
 import { JSON_EXPECTED, parseJsonValue } from '#protocol/tasks/calls/json-values.ts';
-import { toWorkerEnd } from '#protocol/tasks/calls/worker-end.ts';
 import type {
   CallError,
   CallResult,

@@ -1,8 +1,8 @@
 /** What the end of a worker's process means for its calls (docs/design/calls.md#the-end-of-a-worker). */
 
-import { HEALTH_REASON } from '../check-results.ts';
-import type { TaskReason, TaskState } from '../task-states.ts';
-import { parseWorkerJournal, type WorkerEnd } from './worker-messages.ts';
+import { parseWorkerJournal, type WorkerEnd } from '#protocol/tasks/calls/worker-messages.ts';
+import { HEALTH_REASON } from '#protocol/tasks/check-results.ts';
+import type { TaskReason, TaskState } from '#protocol/tasks/task-states.ts';
 
 /** The last status of a worker's attempt, as its agent or its task has it. */
 interface FinalStatus {
