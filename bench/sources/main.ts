@@ -42,7 +42,7 @@ const GOALS: Readonly<Record<string, readonly [peer: string, factor: number]>> =
   "further task: server's added cpu": ['cp -a', 1],
 };
 
-await requirePrerequisites('rsync');
+await requirePrerequisites('lab', 'rsync');
 const lab = await Lab.open({ packageFile: options.package });
 try {
   const hosts = await Hosts.start(lab);
