@@ -174,3 +174,17 @@ test.each<[Pick<TaskView, 'state' | 'held'>, WaitView | undefined, string]>([
   });
   expect((await cluster.run('ps')).stdout.trimEnd().split('  ').at(-1)?.trim()).toBe(details);
 });
+
+test.each<[WaitView['waitingFor'], string]>([
+  ['event', 'waits for a step, a timer or an event'],
+  ['release', 'stopped by an error'],
+  ['dependencies', 'waits for dependencies'],
+])('ps says why a blocked run of a workflow waits for %s', async (waitingFor, details) => {
+  const cluster = new FakeCluster();
+  const view = taskView({ taskId: 'a', state: 'TASK_BLOCKED' });
+  cluster.replies['task.list'] = () => ({
+    tasks: [{ ...view, attempt: { agentId: 'agent-1' }, wait: { waitingFor } }],
+    more: false,
+  });
+  expect((await cluster.run('ps')).stdout).toContain(details);
+});

@@ -114,6 +114,11 @@ async function startRun(
   { wait }: { readonly wait?: boolean },
 ): Promise<number> {
   const { connection } = context;
+  if (inputWord === undefined && /^\s*[{[]/.test(id))
+    throw new MesozooError(
+      'BAD_ARGUMENT',
+      `the id of the run looks like its input: write an id first, as in "mesozoo workflow start ${workflow} ID INPUT"`,
+    );
   const input =
     inputWord === undefined ? undefined : await readJsonArgument(context, inputWord, 'input');
   const started = await connection.call('workflow.start', { workflow, id, input }, SUBMIT);

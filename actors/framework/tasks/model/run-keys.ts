@@ -12,7 +12,7 @@ export function buildRunKey(functionKey: string, id: string): string {
 }
 
 /** Returns undefined for a run that was submitted as a task. */
-export function parseRunId({ request: { idempotencyKey: key } }: Task): string | undefined {
+export function parseRunId(key: string | undefined): string | undefined {
   return key?.startsWith(RUN_PREFIX)
     ? key.slice(key.indexOf('/', RUN_PREFIX.length) + 1)
     : undefined;

@@ -61,7 +61,7 @@ export class FunctionStore {
         : `did you mean "${closest}"?`;
     throw new MesozooError(
       'NO_FUNCTION',
-      `no worker has declared a function "${reference}" that ${caller.name} may call: ${remedy}`,
+      `no worker has declared a function or workflow "${reference}" that ${caller.name} may call: ${remedy}`,
     );
   }
 

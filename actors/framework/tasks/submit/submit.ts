@@ -14,6 +14,7 @@ import { ArrayProgress } from '../model/array-progress.ts';
 import { createTaskChart } from '../model/chart.ts';
 import { assignTaskId, deriveTaskId, hashRequest } from '../model/identity.ts';
 import { validateTimes } from '../model/request.ts';
+import { parseRunId } from '../model/run-keys.ts';
 import { shareDependencies } from '../model/shared-dependencies.ts';
 import type { SealedRequest, Submission } from '../model/submission.ts';
 import type { Task } from '../model/task.ts';
@@ -115,8 +116,12 @@ export function validateRepeat(
 ): void {
   const digest = hashRequest(repeat);
   if (before.digest === digest || before.digest === cipher?.keyDigest(digest)) return;
+  const key = repeat.request.idempotencyKey;
+  const runId = repeat.request.function === undefined ? undefined : parseRunId(key);
   throw new MesozooError(
     'IDEMPOTENCY_CONFLICT',
-    `the idempotency key ${JSON.stringify(repeat.request.idempotencyKey)} was used for another request, task ${before.id}`,
+    runId === undefined
+      ? `the idempotency key ${JSON.stringify(key)} was used for another request, task ${before.id}`
+      : `the run ${JSON.stringify(runId)} was started with another input or other options, as task ${before.id}: choose another id`,
   );
 }

@@ -24,7 +24,7 @@ export function toRunSummary(task: RunTask, caller: Caller): RunSummary {
   const { name, owner } = parseQualifiedName(getFunctionKey(task));
   return {
     workflow: qualifyName(name, owner, caller.name),
-    id: mayControlTask(caller, task) ? parseRunId(task) : undefined,
+    id: mayControlTask(caller, task) ? parseRunId(task.request.idempotencyKey) : undefined,
     taskId: task.id,
     number: task.order,
     owner: task.owner,

@@ -53,6 +53,13 @@ function setUp() {
   return { cluster, worker, run };
 }
 
+test('the id of a run is refused for another input', () => {
+  const { cluster } = setUp();
+  expect(() => cluster.start('order', 'o1', { item: 'piano' })).toThrow(
+    /IDEMPOTENCY_CONFLICT.*o1.* was started with another input.*choose another id/,
+  );
+});
+
 test('a run starts once, takes a keyed event once, and ends with its output, across failovers', () => {
   const { cluster, worker, run } = setUp();
   cluster.changeLeader();
