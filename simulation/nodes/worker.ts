@@ -91,9 +91,10 @@ export class VirtualWorker implements ResidentProgram {
   }
 
   onEnd({ kind }: ProcessEnd): void {
-    // Nothing syncs the journal, so a power cut may lose its last writes.
+    // Nothing syncs the journal, so a power cut may lose its last writes, and usually loses all.
+    const { random } = this.options;
     if (kind === 'vanished')
-      this.journal.started = this.options.random.integer(0, this.journal.started);
+      this.journal.started = random.chance(0.7) ? 0 : random.integer(0, this.journal.started);
     this.lifetime.end();
     this.closeConnection?.();
   }

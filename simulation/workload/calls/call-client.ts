@@ -199,9 +199,10 @@ export class CallClient implements Actor {
 
   /** No call that is drawn outlasts a failover while another waits for its permit. */
   private holdKey(): void {
-    const { records } = this.options;
+    const { records, world } = this.options;
     const throttle = { key: 'held', atOnce: 1 };
-    const call = { function: 'plain', killGraceSeconds: 0.5, throttle };
+    const requeue = world.random.fork('requeue of the holder').chance(0.4) ? false : undefined;
+    const call = { function: 'plain', killGraceSeconds: 0.5, throttle, requeue };
     const inputs: CallInput[] = [
       { label: HOLDER, group: '' },
       { label: 'waiter', group: '', ms: 0 },

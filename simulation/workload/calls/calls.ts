@@ -10,6 +10,7 @@ import { isWorker } from '#protocol/services/spec/worker-command.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
 import { CallChecker } from '../../checkers/calls/call-checker.ts';
 import { CallReceiptChecker } from '../../checkers/calls/receipts.ts';
+import type { StoredCall } from '../../checkers/calls/segment-checker.ts';
 import type { SeededRandom } from '../../core/random.ts';
 import { isLeadingMaster } from '../../nodes/master.ts';
 import { CLUSTER, type ClusterNode, makeClientNode } from '../../nodes/node.ts';
@@ -37,8 +38,8 @@ const SHRINKING_PROBES_MAX = 60;
 const WAITED_MAX = 50;
 /** The share of the seeds in which a worker dies on a host that is cut off, among the other faults. */
 const CUT_OFF_CHANCE = 0.2;
-/** The share of the holders of a key that end in this way after the faults, instead of by a kill. */
-const HOLDER_CUT_OFF_CHANCE = 0.7;
+/** The share of the holders of a key that lose their worker after the faults, before any kill. */
+const HOLDER_FAULT_CHANCE = 0.85;
 /** Most failovers complete only after the faults, and the new leader must first hear its workers. */
 const HOLDER_PROBES = 3;
 
@@ -111,12 +112,13 @@ export class CallWorkload implements Workload {
       const text = `${log.segments.size} segments stay for ${stored.length} calls`;
       this.world.violations.report('liveness', text);
     }
-    for (const { id, node, input, endedMs } of stored) {
+    for (const call of stored) {
+      const { id, node, input, endedMs } = call;
       if (endedMs !== undefined || node.chart.killRequested) continue;
       if (node.run?.error?.name === 'WorkerDiedError') client.retryRun(id);
       // A standby can forward a request long after its sender has given up, and no worker is left.
       else if (this.stage === 'removing') client.command('kill', id);
-      else if (input.label === HOLDER) this.endHolder(id, node.attempt?.hostname);
+      else if (input.label === HOLDER) this.endHolder(call);
       else if (input.ms === undefined) client.command('kill', id);
       else if (node.chart.held && this.stage === 'ending') client.command('release', id);
     }
@@ -252,13 +254,18 @@ export class CallWorkload implements Workload {
     });
   }
 
-  private endHolder(id: string, hostname: string | undefined): void {
+  private endHolder({ id, node, request }: StoredCall): void {
     const { world, tasks } = this;
     if (tasks.nodes.some(isLeadingMaster) && ++this.holderProbes === HOLDER_PROBES) {
-      const random = world.random.fork('cut-off holder');
-      const isCutOff = hostname !== undefined && random.chance(HOLDER_CUT_OFF_CHANCE);
-      if (isCutOff) crashCutOffWorkers(world, tasks, random, hostname);
-      this.killsHolderAtMs = world.nowMs + (isCutOff ? 2 * CUT_OFF_MS : 0);
+      const random = world.random.fork('fault of the holder');
+      const agent = tasks.agents.find(({ name }) => name === node.attempt?.hostname);
+      const hasFault = agent !== undefined && random.chance(HOLDER_FAULT_CHANCE);
+      this.killsHolderAtMs = world.nowMs + (hasFault ? 2 * CUT_OFF_MS : 0);
+      // After a power cut, only a call without requeues shows whether its start was forgotten.
+      if (hasFault && request.requeue === false) {
+        agent.process.crash('host');
+        agent.process.start();
+      } else if (hasFault) crashCutOffWorkers(world, tasks, random, agent.name);
     }
     if (world.nowMs >= this.killsHolderAtMs) this.user.process.actor!.command('kill', id);
   }
