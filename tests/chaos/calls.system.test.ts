@@ -1,6 +1,6 @@
 /** Stops and kills containers under a steady flow of calls, and compares their starts and results. */
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { type Client, connect } from '#cli/client.ts';
 import { pause, requestJson } from '../cluster/harness.ts';
 import { openDocker } from '../prerequisites/docker.ts';
@@ -40,9 +40,10 @@ beforeAll(async () => {
     update: { minReadySeconds: 0 },
   });
   expect(reply).not.toHaveProperty('error');
-  await expect
-    .poll(() => requestJson(plain, 'mz.service.status', { name }), PATIENCE)
-    .toMatchObject({ ready: agents.length });
+  await vi.waitFor(async () => {
+    const status = await requestJson(plain, 'mz.service.status', { name });
+    expect(status).toMatchObject({ ready: agents.length });
+  }, PATIENCE);
 }, 900_000);
 
 afterAll(async () => {
