@@ -127,6 +127,7 @@ void runProcess({
         subject: createSubjects(config.cluster).coordClaim(config.member),
         transport: filtered,
       },
+      events: { kind: 'coord', directory: config.data },
       create(ports: CoordPorts) {
         actor = new CoordActor(ports, {
           cluster: config.cluster,

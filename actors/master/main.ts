@@ -115,6 +115,7 @@ void runProcess({
         ...(sourceStore && { sourceStore }),
       },
       claim: { subject: createSubjects(config.cluster).masterClaim(config.id), transport },
+      events: { kind: 'master', directory, getState: () => actor?.state() },
       create(ports) {
         const { account = getCurrentAccount() } = config;
         actor = new MasterActor(ports, {

@@ -110,8 +110,8 @@ export class MasterActor implements Actor, LeadershipOwner {
           beginLeadership: () => this.deferEffect(() => this.beginLeadership()),
           endLeadership: () => this.deferEffect(() => this.endLeadership()),
           abandonSession: () => this.deferEffect(() => this.abandonSession()),
-          offerEndpoints: () => this.deferEffect(() => this.leadership?.natsApi.register()),
-          withdrawEndpoints: () => this.deferEffect(() => this.leadership?.natsApi.unregister()),
+          offerEndpoints: () => this.deferEffect(() => this.offerEndpoints()),
+          withdrawEndpoints: () => this.deferEffect(() => this.withdrawEndpoints()),
         },
       }),
       {
@@ -218,6 +218,21 @@ export class MasterActor implements Actor, LeadershipOwner {
       metrics: () => this.metricFamilies(),
       hasQuorum: () => leaseRemainingMs(this.client, ports.clock) > 0,
     });
+  }
+
+  private offerEndpoints(): void {
+    this.leadership?.natsApi.register();
+    this.recordEvent('serving');
+  }
+
+  private withdrawEndpoints(): void {
+    this.leadership?.natsApi.unregister();
+    this.recordEvent('resigned');
+  }
+
+  private recordEvent(kind: 'serving' | 'resigned'): void {
+    const chart = { actor: `master.${this.options.masterId}`, state: this.state() };
+    this.ports.events?.record({ kind, chart });
   }
 
   /** Throws if the current state does not accept the event. */

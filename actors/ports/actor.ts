@@ -13,6 +13,7 @@ import type { ErrorBody } from '#protocol/core/errors.ts';
 import type { ServiceName } from '#protocol/nats/subjects.ts';
 import type { ClockReport } from '#protocol/tasks/in-use.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
+import type { EventLog } from './event-log.ts';
 import type { HttpClient } from './http-client.ts';
 import type { Inspection } from './inspection.ts';
 
@@ -39,6 +40,8 @@ export interface Ports {
   readonly inspection?: Inspection | undefined;
   /** Absent in simulation. */
   readonly ownProcess?: ProcessInfo | undefined;
+  /** Coords and masters have one, except in simulation. */
+  readonly events?: EventLog | undefined;
   /** Only a master has one. */
   readonly httpClient?: HttpClient | undefined;
 }

@@ -44,6 +44,8 @@ export class FakeCluster {
   readonly retryTimeoutsMs = new Map<string, number | undefined>();
   /** The replies to `quorum.state`. */
   coords: readonly CoordReport[] = [];
+  /** The replies to `server.events`. */
+  serverReports: readonly object[] = [];
   reachable = true;
   stdin: string | Buffer = '';
   env: Record<string, string> = {};
@@ -137,9 +139,12 @@ export class FakeCluster {
           inbox: '_INBOX.test',
           maxPayloadBytes: 1024 * 1024,
           publish: (subject, _, { reply = '' } = {}) => {
-            if (subject !== `${cluster}.quorum.state`) return;
-            for (const deliver of this.listeners.get(reply.slice(cluster.length + 1)) ?? [])
-              for (const coord of this.coords) deliver(encode(coord, 'msgpack'));
+            for (const deliver of this.listeners.get(reply.slice(cluster.length + 1)) ?? []) {
+              if (subject === `${cluster}.quorum.state`)
+                for (const coord of this.coords) deliver(encode(coord, 'msgpack'));
+              if (subject === `${cluster}.server.events`)
+                for (const report of this.serverReports) deliver(encode(report, 'json'));
+            }
           },
           serve: () => createSubscription(nothing),
           isConnected: () => true,

@@ -10,14 +10,6 @@ const BACKOFF_MAX_MS = 10_000;
 /** A process that has run this long counts as stable, and its backoff is reset. */
 const STABLE_AFTER_MS = 30_000;
 
-export interface ProcessExit {
-  /** The name under which the process ran, such as a master's id. */
-  readonly process: string;
-  /** For example `SIGKILL` or `exit code 70`. */
-  readonly cause: string;
-  readonly atMs: number;
-}
-
 export interface ChildContext {
   /**
    * The latest restart delay; 0 if the process has not exited unexpectedly since it was last
@@ -26,8 +18,6 @@ export interface ChildContext {
   readonly backoffMs: number;
   /** The grace period of the stop in progress. */
   readonly graceMs: number;
-  /** The web UI reads it through the inspection. */
-  readonly lastExit?: ProcessExit;
 }
 
 export type ChildEvent =
@@ -37,7 +27,7 @@ export type ChildEvent =
    * The process has exited, or could not be spawned. `isFatal`: a restart would fail in the same
    * way.
    */
-  | { readonly type: 'EXITED'; readonly isFatal: boolean; readonly exit: ProcessExit }
+  | { readonly type: 'EXITED'; readonly isFatal: boolean }
   | { readonly type: 'REMOVED' };
 
 export const childMachine = setup({
@@ -53,7 +43,6 @@ export const childMachine = setup({
       backoffMs: ({ context }) =>
         Math.min(Math.max(2 * context.backoffMs, BACKOFF_FIRST_MS), BACKOFF_MAX_MS),
     }),
-    recordExit: assign({ lastExit: ({ event }) => ('exit' in event ? event.exit : undefined) }),
     resetBackoff: assign({ backoffMs: 0 }),
   },
   guards: { isFatal: ({ event }) => event.type === 'EXITED' && event.isFatal },
@@ -80,8 +69,8 @@ export const childMachine = setup({
         START_REQUESTED: {},
         STOP_REQUESTED: { target: 'stopping', actions: ['setGracePeriod', 'sendStopSignal'] },
         EXITED: [
-          { guard: 'isFatal', target: 'failed', actions: ['recordExit', 'increaseBackoff'] },
-          { target: 'backingOff', actions: ['recordExit', 'increaseBackoff'] },
+          { guard: 'isFatal', target: 'failed', actions: 'increaseBackoff' },
+          { target: 'backingOff', actions: 'increaseBackoff' },
         ],
       },
     },
@@ -100,7 +89,7 @@ export const childMachine = setup({
       on: {
         START_REQUESTED: {},
         STOP_REQUESTED: { actions: 'sendStopSignal' },
-        EXITED: { target: 'stopped', actions: 'recordExit' },
+        EXITED: 'stopped',
       },
     },
     /** The process is no longer part of the cluster, for example after `mesozoo coord remove`. */

@@ -524,6 +524,8 @@ export const limits = {
   inspectLeaseMs: 10_000,
   /** Concurrent inspection leases of one process. All are scanned whenever one begins or ends. */
   inspectLeases: 512,
+  /** Events that a coord, master or supervisor keeps. Each reply to `server.events` has all of them. */
+  serverEvents: 100,
   /** An inspection request has only four short fields. */
   inspectRequestBytes: 4096,
   /** One published inspection event. Larger ones are sent without their values. */

@@ -177,6 +177,14 @@ export const subjectTable: readonly SubjectRow[] = [
       'Every member replies with its role, ballot, commit index, zxid and version, even without a quorum.',
   },
   {
+    pattern: 'server.events',
+    publishes: ['client', 'master'],
+    listens: ['coord', 'master'],
+    kind: 'request',
+    description:
+      'Every coord, master and supervisor replies with the starts, exits, elections and pauses that it has recorded, even without a quorum.',
+  },
+  {
     pattern: 'master.to.*',
     publishes: ['agent'],
     listens: ['master'],

@@ -201,6 +201,7 @@ export function createSubjects(cluster: string, owner: string = LOCAL_USER) {
     frameworkCall: () => `${owned}.framework.call`,
     frameworkAlive: (streamId: string) => `${owned}.framework.alive.${streamId}`,
     logLevel: () => `${cluster}.log.level`,
+    serverEvents: () => `${cluster}.server.events`,
     inspectStart: () => `${cluster}.inspect.start`,
     /**
      * Ids may contain dots, as attempt ids do. Characters that are illegal in a subject are

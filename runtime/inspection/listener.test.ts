@@ -85,13 +85,6 @@ describe('a listener', () => {
     expect(troubles).toEqual([]);
   });
 
-  it('reports an adopted actor as stopped if its process never answers', () => {
-    listener.adopt(JSON.parse(Buffer.from(event({})).toString()));
-    listener.watch([{ detail: 'list' }]);
-    world.clock.advance(10_000);
-    expect(heard).toEqual(['snapshot master-9 master.9 closed stopped']);
-  });
-
   it('does not report a finished actor as stopped when its process dies', () => {
     const other = world.process('master-2');
     const door = world.door('1', other);

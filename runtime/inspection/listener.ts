@@ -33,7 +33,6 @@ import { STATELY_INSPECT_VERSION } from './events.ts';
 const RENEW_MS = 1000;
 /** A process counts as dead after this many unanswered renewals. A busy process may answer late. */
 const MISSED_MAX = 3;
-export const SILENT_AFTER_MS = MISSED_MAX * RENEW_MS;
 /**
  * The event type of the snapshots that the listener synthesizes for the actors of a dead process.
  */
@@ -68,6 +67,8 @@ export type CreateSource = (handlers: SourceHandlers) => InspectionSource;
 
 interface ProcessState {
   missed: number;
+  /** The time of its last reply or event. Its actors' states are unknown from then on. */
+  heardAtMs: number;
   /** Undefined until the first reply or event that carries it. */
   runId: string | undefined;
   /** The last state of each actor, for the snapshot that reports it as stopped. */
@@ -132,16 +133,6 @@ export class InspectionListener {
       this.leases.set(toTargetKey(each), this.generateLeaseId());
       this.requestLease(each);
     }
-  }
-
-  /**
-   * Tracks an actor from its last event, which another listener has received. If its process has
-   * died since, it is reported as stopped.
-   */
-  adopt(event: InspectionEvent): void {
-    if (event.type === '@xstate.event' || event.snapshot.status !== 'active') return;
-    this.trackActor(event.sessionId, event.process, event.snapshot.value);
-    this.getOrAddProcess(event.process).runId = parseEventRun(event);
   }
 
   end(): void {
@@ -221,13 +212,14 @@ export class InspectionListener {
     }
   }
 
-  /** Detects a restart of the process, and reports the actors of its previous run as stopped. */
+  /** Notes a sign of life. After a restart, reports the actors of the previous run as stopped. */
   private trackRun(name: string, runId: string | undefined): void {
     if (runId === undefined) return;
     const process = this.getOrAddProcess(name);
     if (process.runId !== undefined && process.runId !== runId)
       this.reportActorsStopped(name, process);
     process.runId = runId;
+    process.heardAtMs = this.options.clock.wallMs();
   }
 
   private trackActor(sessionId: string, name: string, state: unknown): void {
@@ -246,6 +238,7 @@ export class InspectionListener {
   private getOrAddProcess(name: string): ProcessState {
     return this.processes.getOrInsertComputed(name, () => ({
       missed: 0,
+      heardAtMs: this.options.clock.wallMs(),
       runId: undefined,
       actors: new Map(),
     }));
@@ -273,7 +266,7 @@ export class InspectionListener {
         _version: STATELY_INSPECT_VERSION,
         process: name,
         event: { type: PROCESS_SILENT },
-        snapshot: { status: 'stopped', value, since: nowMs },
+        snapshot: { status: 'stopped', value, since: process.heardAtMs },
       };
       this.options.onEvent(event);
     }

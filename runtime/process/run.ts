@@ -9,6 +9,7 @@ import { Host, type HostedPorts } from '#actors/core/host.ts';
 import type { Actor, Transport } from '#actors/ports/actor.ts';
 import { IdentityGuard } from '#actors/shared/identity-guard.ts';
 import { formatLocation } from '#protocol/cluster/duplicates.ts';
+import { formatServerName } from '#protocol/cluster/server-events.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { checkPayloadLimit } from '#protocol/nats/payload-sizes.ts';
 import { raiseAddressTimeout } from '../basics/address-timeout.ts';
@@ -18,6 +19,7 @@ import { createLogger, type ProcessLogger } from '../basics/log.ts';
 import { serveLogLevel } from '../basics/log-level.ts';
 import { ProcessInspection } from '../inspection/process-inspection.ts';
 import { type ProcessConfig, type ProcessKind, readConfig } from './config.ts';
+import { EventFile } from './event-file.ts';
 import { EXIT_INTERNAL, toExitCode } from './exit-codes.ts';
 import { startIdleGc } from './idle-gc.ts';
 import { createWhenReady, startReadyFile } from './ready-file.ts';
@@ -35,6 +37,12 @@ export interface PreparedProcess<P extends HostedPorts> {
   readonly ports: P;
   /** Where a coord or master claims its identity. The transport must drop other clusters' messages. */
   readonly claim?: { readonly subject: string; readonly transport: Transport };
+  /** What a coord or master needs to keep its events. It serves them on the transport of `claim`. */
+  readonly events?: {
+    readonly kind: 'coord' | 'master';
+    readonly directory: string | undefined;
+    getState?(): string | undefined;
+  };
   create(ports: P): Actor;
   /** Reports readiness for health checks. */
   isReady(): boolean;
@@ -94,8 +102,9 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
       kind: options.kind,
       process: options.name(config),
     });
+    const events = openEvents(prepared, { ...config, name: options.name(config) }, log);
     const host = new Host(
-      { ...prepared.ports, inspection, ownProcess: { ...logging, system: getSystemStats } },
+      { ...prepared.ports, inspection, events, ownProcess: { ...logging, system: getSystemStats } },
       {
         name: options.name(config),
         defer: setImmediate,
@@ -120,6 +129,7 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
     await stopReadyFile?.();
     await new Promise<void>((resolve) => host.stop(resolve));
     inspection.end();
+    await events?.flush();
     await prepared.close();
     log.info('stopped');
     process.exit(0);
@@ -149,6 +159,22 @@ async function claimIdentity(
     onRefused: (error) => setImmediate(() => crash(log, error)),
   });
   await new Promise<void>((resolve) => guard.start(resolve));
+}
+
+function openEvents(
+  { claim, events }: Pick<PreparedProcess<HostedPorts>, 'claim' | 'events'>,
+  names: { cluster: string; name: string; supervisedHost?: string | undefined },
+  log: ProcessLogger,
+): EventFile | undefined {
+  if (claim === undefined || events === undefined) return undefined;
+  const { kind, directory, getState } = events;
+  const server = formatServerName(names.name, names.supervisedHost);
+  const file = new EventFile({ directory, server, clock: systemClock, log });
+  file.record({ kind: 'started' });
+  file.watchConnection(claim.transport);
+  const describe = () => ({ kind, process: names.name, state: getState?.() });
+  file.serve(claim.transport, names.cluster, describe);
+  return file;
 }
 
 const ACCOUNT_LIMIT_DELAY_MS = 1000;

@@ -28,8 +28,6 @@ export interface ChildSpec {
   readonly name: string;
   /** Called at every start, because the first start has other arguments than a restart. */
   command(): readonly string[];
-  /** The name of the current process, if it differs from `name`. */
-  getProcessName?(): string | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The path of the log file, which receives stdout and stderr. */
   readonly log: string;
@@ -57,8 +55,11 @@ export interface ChildEvents {
    */
   onChange(): void;
   onExit(exit: ChildExit): void;
-  /** Called first after every exit, requested or not, and before another process can start. */
-  onProcessEnded?(): void;
+  /**
+   * Called first after every exit, requested or not, and before another process can start. `cause`
+   * is for all users, such as `exit code 74 (DISK_FULL)`. `state` is the chart's.
+   */
+  onProcessEnded?(cause: string, state: string): void;
 }
 
 export class Child {
@@ -183,25 +184,27 @@ export class Child {
     this.lifecycle.send({
       type: 'EXITED',
       isFatal: code !== undefined && fatalExitCodes.has(code),
-      exit: {
-        process: this.spec.getProcessName?.() ?? this.name,
-        cause: this.lifecycle.matches('stopping') ? 'stopped by its supervisor' : status,
-        atMs: systemClock.wallMs(),
-      },
     });
-    this.events.onProcessEnded?.();
-    if (this.lifecycle.matches('stopped')) {
+    const wasRequested = this.lifecycle.matches('stopped');
+    const reason = wasRequested || code === undefined ? undefined : readCrashReason(this.spec.log);
+    // The rest of the reason may name files, or quote data.
+    const errorCode = reason?.match(/^[A-Z_]+(?=:)/)?.[0];
+    const cause = errorCode === undefined ? status : `${status} (${errorCode})`;
+    this.events.onProcessEnded?.(
+      wasRequested ? 'stopped by its supervisor' : cause,
+      this.lifecycle.state(),
+    );
+    if (wasRequested) {
       for (const resolve of this.stopWaiters.splice(0)) resolve();
     } else {
       this.exitsInARow = wasStable ? 1 : this.exitsInARow + 1;
-      this.reportExit(status, code);
+      this.reportExit(status, code, reason);
     }
     this.events.onChange();
   }
 
-  private reportExit(status: string, code: number | undefined): void {
+  private reportExit(status: string, code: number | undefined, reason: string | undefined): void {
     const { name, log } = this.spec;
-    const reason = code === undefined ? undefined : readCrashReason(log);
     this.events.onExit({
       name,
       status,

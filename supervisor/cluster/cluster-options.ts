@@ -16,6 +16,8 @@ export interface ClusterOptions {
   readonly secrets: Secrets | undefined;
   /** Used instead of the roles' passwords in `secrets`. */
   readonly serverLogins?: ServerLogins | undefined;
+  /** The name of this host, if it has joined the cluster. */
+  readonly joinedAs?: string | undefined;
   readonly masters: number;
   /**
    * Lets master-1 win the first election: users configure clients with its port, and not every

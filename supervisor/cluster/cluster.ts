@@ -5,11 +5,17 @@
 
 import { randomBytes } from 'node:crypto';
 import type { SessionCredentials } from '#actors/client/contract.ts';
+import type { Subscription, Transport } from '#actors/ports/actor.ts';
 import type { HostFinding } from '#protocol/cluster/host-report.ts';
+import { formatServerName } from '#protocol/cluster/server-events.ts';
 import { DEFAULT_DNS_PORT } from '#protocol/services/catalog.ts';
 import { getPortShare } from '#runtime/agent/host/host-resources.ts';
 import { REQUEUE_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';
+import { systemClock } from '#runtime/basics/clock.ts';
+import { silentLog } from '#runtime/basics/silent-log.ts';
+import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 import { toVariables } from '#runtime/nats/login/address.ts';
+import { EventFile } from '#runtime/process/event-file.ts';
 import { readSessionFile } from '#runtime/process/session-file.ts';
 import { stopProxy } from '#runtime/proxy/control.ts';
 import { Child, type ChildExit } from '../children/child.ts';
@@ -27,6 +33,7 @@ import {
   type MemberHosts,
   type MemberPorts,
 } from '../config/member-ports.ts';
+import { qualifyId } from '../core/inspection.ts';
 import {
   type ChildKind,
   childKinds,
@@ -63,6 +70,7 @@ export class Cluster {
   private readonly natsServers: NatsServers | undefined;
   private readonly options: ClusterOptions;
   private readonly events: ClusterEvents;
+  private readonly exits: EventFile;
   private children: { readonly kind: ChildKind; readonly child: Child }[] = [];
   /**
    * The name under which the latest process of each master and agent identifies itself, by child
@@ -78,6 +86,12 @@ export class Cluster {
   constructor(options: ClusterOptions, events: ClusterEvents) {
     this.options = options;
     this.events = events;
+    this.exits = new EventFile({
+      directory: options.data.path,
+      server: formatServerName('supervisor', options.joinedAs),
+      clock: systemClock,
+      log: silentLog,
+    });
     this.record = options.record;
     this.coords = options.coords ?? options.record.coords;
     this.natsPort = options.natsPort ?? ports.nats + options.portOffset;
@@ -107,15 +121,41 @@ export class Cluster {
     const prepare = kind === 'nats' ? undefined : this.options.prepareStart;
     const log = this.options.data.logPath(name);
     const onChange = () => this.events.onChange(this.listRunning());
-    const onProcessEnded = () => kind === 'master' && this.reportAbandonedSession(name);
-    const getProcessName = () => this.processNamesByChild.get(name);
+    const onProcessEnded = (cause: string, state: string) => {
+      if (kind === 'master') this.reportAbandonedSession(name);
+      if (kind !== 'agent') this.recordExit(name, cause, state);
+    };
     const child = new Child(
-      { name, command: () => [...command(), ...(prepare?.(name) ?? [])], getProcessName, env, log },
+      { name, command: () => [...command(), ...(prepare?.(name) ?? [])], env, log },
       { onExit: this.events.onExit, onChange, onProcessEnded },
       this.options.inspection,
     );
     this.children.push({ kind, child });
     return child;
+  }
+
+  private recordExit(name: string, cause: string, state: string): void {
+    const { joinedAs } = this.options;
+    const chart = { actor: qualifyId(`child.${name}`, joinedAs), state };
+    this.exits.record({ kind: 'exited', server: formatServerName(name, joinedAs), cause, chart });
+  }
+
+  /** Answers `mz.server.events`. An adopted child is left out: its release may not answer that. */
+  serveEvents(transport: Transport): Subscription {
+    const listChildren = (kind: 'coord' | 'master') =>
+      this.list(kind)
+        .filter(({ isAdopted }) => !isAdopted)
+        .map(({ name, identity }) => ({
+          kind,
+          server: formatServerName(name, this.options.joinedAs),
+          process: this.processNamesByChild.get(name) ?? name,
+          runs: identity !== undefined,
+        }));
+    return this.exits.serve(transport, DEFAULT_CLUSTER, () => ({
+      kind: 'supervisor',
+      process: 'supervisor',
+      children: [...listChildren('coord'), ...listChildren('master')],
+    }));
   }
 
   /** The id of an adopted master is unknown, so its session is left to expire. */
@@ -236,12 +276,14 @@ export class Cluster {
         this.buildEnv('agent'),
       );
     }
+    await this.exits.flush();
     if (tasks !== 'keepTasks') await stopProxy(this.options.data.resolve('proxy'));
   }
 
   /** Kills all children at once with SIGKILL, to simulate a power failure. */
   async crash(): Promise<void> {
     await Promise.all(this.children.map(({ child }) => child.kill()));
+    await this.exits.flush();
   }
 
   list(kind: ChildKind): Child[] {

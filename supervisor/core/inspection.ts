@@ -16,6 +16,9 @@ import { createLogger } from '#runtime/basics/log.ts';
 import { ProcessInspection } from '#runtime/inspection/process-inspection.ts';
 import { DEFAULT_CLUSTER } from '#runtime/nats/cluster-name.ts';
 
+export const qualifyId = (id: string, hostName: string | undefined): string =>
+  hostName === undefined ? id : `${id}.${hostName}`;
+
 export class SupervisorInspection implements Inspection {
   private readonly registrations = new Map<WatchableActor, InspectionRegistration | undefined>();
   private publisher: ProcessInspection | undefined;
@@ -65,7 +68,7 @@ export class SupervisorInspection implements Inspection {
   }
 
   private publish(actor: WatchableActor): void {
-    const id = this.hostName === undefined ? actor.id : `${actor.id}.${this.hostName}`;
+    const id = qualifyId(actor.id, this.hostName);
     this.registrations.set(actor, this.publisher?.register({ ...actor, id }));
   }
 }

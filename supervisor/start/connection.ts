@@ -140,6 +140,7 @@ export class ClusterConnection {
     const { role } = this;
     const { transport } = this.current!;
     inspection.attach(transport, plan.joinedAs);
+    this.cluster.serveEvents(transport);
     this.closeTreeSession();
     // A rotation replaces the host's secrets while the sessions stay open.
     const keyring = () => getKeyring(host.secrets ?? role.secrets);

@@ -146,6 +146,7 @@ export function createCluster(
       // `mesozoo/testing` reserves a range for each agent.
       taskPorts: process.env.MESOZOO_TASK_PORTS?.split(','),
       coords: data.readCoords().present,
+      joinedAs: plan.joinedAs,
       prefersFirstMaster: true,
       env: {
         MESOZOO_HOST_CERT: getTlsPaths(data).cert,

@@ -218,6 +218,7 @@ export async function startCluster(
     log: createLogger({ level: 'silent', fields: {} }),
   });
   inspection?.attach(observerConnection.transport, undefined);
+  let serving = cluster.serveEvents(observerConnection.transport);
   const observer = new ClusterObserver(observerConnection.transport);
   const tree = logins && openTreeSession(observerConnection.transport, secrets.system);
   if (tree !== undefined) logins?.follow(tree);
@@ -311,6 +312,8 @@ export async function startCluster(
       assert(logins === undefined, 'crashAndRestart does not support the option "auth"');
       await cluster.crash();
       cluster = createCluster();
+      serving.unsubscribe();
+      serving = cluster.serveEvents(observerConnection.transport);
       cluster.start();
       await waitUntilHealthy();
     },

@@ -101,7 +101,8 @@ describe('the web UI', () => {
     const leads = await getSessionId(page, lit('serving'));
     const follows = await getSessionId(page, lit('contending'));
     cluster.signal(await cluster.leadingMaster(), 'SIGKILL');
-    await page.waitForSelector(`[data-session="${leads}"] .state-gone`, { timeout });
+    const lastKnown = '::-p-text(last known state: elected.leading.serving)';
+    await page.waitForSelector(`[data-session="${leads}"] ${lastKnown}`, { timeout });
     await page.waitForSelector(`[data-session="${follows}"] ${lit('serving')}`, { timeout });
     expect(errors).toEqual([]);
     await page.close();

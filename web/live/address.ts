@@ -1,6 +1,7 @@
 /** Keeps the open charts and the displayed moment in the URL. */
 import { batch, effect, signal } from '@preact/signals';
-import { countUntil, type Moment } from '../model/history.ts';
+import { countUntil, isSilent, type Moment, type Step } from '../model/history.ts';
+import type { StateValue } from '../model/inspector-protocol.ts';
 import { formatHash, type MomentAddress, parseMoment, parseOpenCharts } from '../model/url-hash.ts';
 import { embedder } from './embedder.ts';
 import * as store from './store.ts';
@@ -18,6 +19,34 @@ export function trackAddress(): void {
   addEventListener('hashchange', readAddress);
   effect(selectRequestedStep);
   effect(writeAddress);
+}
+
+/**
+ * Returns the actor's step at the displayed moment. A master records steps only while its charts
+ * are open, so the link of a server's event carries the state, and works on any master.
+ */
+export function getDisplayedStep(sessionId: string): Step | undefined {
+  const actor = store.history.actors.get(sessionId);
+  const step = actor && store.history.stepAt(actor, store.moment.value);
+  const { address, moment } = requested.value ?? {};
+  if (address?.known?.actor !== sessionId || store.moment.value !== moment) return step;
+  const { state } = address.known;
+  if (step?.toText === state && !isSilent(step)) return step;
+  const to = state.split('.').reduceRight<StateValue>((child, key) => ({ [key]: child }), {});
+  return {
+    number: 0,
+    at: address.at,
+    since: address.at,
+    actorId: sessionId,
+    event: undefined,
+    sourceId: undefined,
+    from: undefined,
+    fromText: '',
+    to,
+    toText: state,
+    status: 'active',
+    snapshot: { value: to },
+  };
 }
 
 /** Back returns to other charts, or to the present, but not through each step in between. */

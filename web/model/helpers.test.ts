@@ -44,6 +44,10 @@ describe('the URL hash', () => {
     expect(parseMoment(hash)).toEqual(moment);
     if (moment) expect(formatHash(['a.b'], moment)).toBe(hash);
   });
+  test("carries the state of a server's event", () => {
+    const moment = { at: 5, known: { actor: 'master.a:1', state: 'elected.leading.serving' } };
+    expect(parseMoment(formatHash(['master.a:1'], moment))).toEqual(moment);
+  });
   test('truncates to the watch limit', () => {
     const many = Array.from({ length: 65 }, (_, index) => `task.t${index}`);
     expect(parseOpenCharts(formatHash(many))).toEqual(many.slice(0, 64));

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { countUntil, History, isGone } from './history.ts';
+import { countUntil, History, isGone, isSilent } from './history.ts';
 import type { InspectionEvent, LiveItem, StateValue } from './inspector-protocol.ts';
 
 let ids = 0;
@@ -165,6 +165,18 @@ test("skips another server's report of a silence that has ended since", () => {
   expect(isGone(history.steps.at(-1)!)).toBe(false);
   history.add([silent(10)]);
   expect(isGone(history.steps.at(-1)!)).toBe(true);
+});
+
+test('shows a process as silent from its last message on, and not from the report of that', () => {
+  const history = new History();
+  const report = { status: 'stopped', since: 5 };
+  history.add([
+    actor(1, 'master.a', 'x'),
+    moved(9, 'master.a', 'mesozoo.process.silent', 'x', report),
+  ]);
+  const master = history.actors.get('master.a')!;
+  const isSilentAt = (at: number) => isSilent(history.stepAt(master, { at, number: 99 })!);
+  expect([1, 5, 6, 9].map(isSilentAt)).toEqual([false, false, true, true]);
 });
 
 test('accepts new events after a reconnect from a process whose clock is behind', () => {

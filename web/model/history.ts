@@ -110,12 +110,16 @@ export class History {
 
   /**
    * Returns the actor's last step up to a moment, or up to now. Undefined if the actor did not
-   * exist yet.
+   * exist yet. A process is reported as silent seconds after its last message, and that report
+   * also covers those seconds.
    */
   stepAt(actor: Actor, moment: Moment | undefined): Step | undefined {
-    return moment === undefined
-      ? actor.steps.at(-1)
-      : actor.steps[countUntil(actor.steps, moment) - 1];
+    if (moment === undefined) return actor.steps.at(-1);
+    const count = countUntil(actor.steps, moment);
+    const [last, next] = [actor.steps[count - 1], actor.steps[count]];
+    // The two times come from different clocks, so the moment of a step always shows that step.
+    const isUnheard = last && next && isSilent(next) && moment.at > Math.max(next.since, last.at);
+    return isUnheard ? next : last;
   }
 
   private addOne({ at, event }: LiveItem): void {
@@ -267,6 +271,9 @@ export const isEnded = (step: Step) => step.status !== 'active';
  * stopped reporting.
  */
 export const isGone = (step: Step) => step.status === 'stopped';
+
+/** True if the actor's process has exited or is silent. `to` is then its last known state. */
+export const isSilent = (step: Step): boolean => step.event?.type === 'mesozoo.process.silent';
 
 /** Counts the steps up to a moment, by binary search. */
 export function countUntil(steps: readonly Step[], moment: Moment): number {

@@ -20,21 +20,28 @@ export interface MomentAddress {
   readonly at: number;
   /** How many of the open charts' steps in that millisecond have happened. Default: all. */
   readonly steps?: number | undefined;
+  /** The state of one actor at that moment, for a server that has no steps of that time. */
+  readonly known?: { readonly actor: string; readonly state: string } | undefined;
 }
 
-/** Reads `at=MILLISECONDS` or `at=MILLISECONDS.STEPS`. Undefined means live. */
+/** Reads `at=MILLISECONDS[.STEPS]` and `known=ACTOR:STATE`. Undefined means live. */
 export function parseMoment(hash: string): MomentAddress | undefined {
-  const text = new URLSearchParams(hash.replace(/^#/, '')).get('at') ?? '';
+  const query = new URLSearchParams(hash.replace(/^#/, ''));
+  const text = query.get('at') ?? '';
+  const [, actor, state] = /^(.+):([\w.]{1,256})$/.exec(query.get('known') ?? '') ?? [];
+  const known = actor && state ? { actor, state } : undefined;
   const [, at, steps] = /^(\d{1,15})(?:\.([1-9]\d{0,5}))?$/.exec(text) ?? [];
   return at === undefined
     ? undefined
-    : { at: Number(at), steps: steps ? Number(steps) : undefined };
+    : { at: Number(at), steps: steps ? Number(steps) : undefined, known };
 }
 
 export function formatHash(open: readonly string[], moment?: MomentAddress): string {
   const ids = open.map((id) => encodeURIComponent(encodeURIComponent(id))).join(',');
   const at = moment && `at=${moment.at}${moment.steps ? `.${moment.steps}` : ''}`;
-  const query = [ids && `open=${ids}`, at].filter(Boolean).join('&');
+  const { actor, state } = moment?.known ?? {};
+  const known = actor && `known=${encodeURIComponent(`${actor}:${state}`)}`;
+  const query = [ids && `open=${ids}`, at, known].filter(Boolean).join('&');
   return query && `#${query}`;
 }
 

@@ -19,7 +19,6 @@ import { createSubjects } from '../../protocol/nats/subjects.ts';
 import { validateHostAndOrigin } from '../../runtime/net/http/guard.ts';
 import { getTcpEnds } from '../../runtime/net/tcp-ends.ts';
 import { rejectedCode } from '../model/inspector-protocol.ts';
-import { HISTORY_MS } from '../model/quorum-view.ts';
 import { livePath, relayPath, type Session, sandboxPath } from '../model/relay-protocol.ts';
 import { authenticate, type HttpHandler, type Principal } from './authentication.ts';
 import { Downloads } from './downloads.ts';
@@ -27,7 +26,7 @@ import { buildHeaders, readStaticFile } from './files.ts';
 import { EventHub, type EventHubOptions } from './inspector/event-hub.ts';
 import { Lingering } from './lingering.ts';
 import { MasterDirectory } from './master-directory.ts';
-import { QuorumRecorder } from './quorum/recorder.ts';
+import { QuorumViewer } from './quorum-viewer.ts';
 import { rejectUpgrade } from './reject-upgrade.ts';
 import { Relay } from './relay.ts';
 import { RequestClient } from './request-client.ts';
@@ -80,18 +79,17 @@ export class WebUiServer {
   private readonly requests: RequestClient;
   private readonly masters: MasterDirectory;
   private firstSearch: Promise<unknown> | undefined;
-  // These two exist only while pages use them, because their leases add load to every process.
+  private readonly quorum: QuorumViewer;
+  /** It exists only while pages use it, because its leases add load to every process. */
   private readonly charts: Lingering<EventHub>;
-  private readonly recorder: Lingering<QuorumRecorder>;
 
   constructor(options: WebUiServerOptions) {
     this.options = options;
     this.requests = new RequestClient(options);
     this.downloads = new Downloads({ ...options, requests: this.requests });
     this.masters = new MasterDirectory({ ...options, requests: this.requests });
-    this.recorder = new Lingering(options.clock, HISTORY_MS, () => new QuorumRecorder(options));
-    const createHub = () => new EventHub(options, this.recorder.use().events);
-    this.charts = new Lingering(options.clock, CHARTS_LINGER_MS, createHub);
+    this.quorum = new QuorumViewer(options);
+    this.charts = new Lingering(options.clock, CHARTS_LINGER_MS, () => new EventHub(options));
   }
 
   /** Handles a GET. `/` is the cluster's page, and `/web/` the inspector that it embeds. */
@@ -145,7 +143,6 @@ export class WebUiServer {
   close(): void {
     for (const socket of this.sockets.clients) socket.terminate();
     this.charts.end();
-    this.recorder.end();
   }
 
   /**
@@ -229,10 +226,7 @@ export class WebUiServer {
         pass: this.createOriginToken(peer.origin ?? `http://${peer.host}`),
       };
     };
-    // A page also connects briefly to the other masters, so that they have a history when it fails
-    // over.
-    this.recorder.use();
-    const quorum = () => this.recorder.use().getView();
+    const quorum = () => this.quorum.getView();
     const { requests, downloads } = this;
     new Relay({ ...this.options, socket, principal, session, quorum, requests, downloads }).start();
   }

@@ -17,7 +17,7 @@ interface MemberPresence {
  * A member that is silent for this long counts as disconnected. Active members announce several
  * times per second.
  */
-const FRESH_MS = 2000;
+export const FRESH_MS = 2000;
 /** Longer than the interval between two rounds of quiescence. */
 const ROUND_MS_MAX = 1500;
 

@@ -63,6 +63,7 @@ export class Housekeeper {
     components.log.flushLazily();
     components.readIndex.resend(nowMs);
     components.membership.housekeep(nowMs, components.quiescence.isQuiescent);
+    this.deps.leaderTracker.recorder.observeMembers(status);
     const mayWrite = leader !== undefined && role !== 'catchingUp' && !components.outbox.isFull();
     if (mayWrite) components.memberSession.ensureOpen();
     // If our last forward to the leader was lost, no later one shows the gap. This empty forward

@@ -5,6 +5,7 @@ import type { Ballot } from '#protocol/core/ids.ts';
 import type { PaxosStatus } from '../paxos/model/contract.ts';
 import { LeaseAuthority } from '../sessions/lease-authority.ts';
 import type { Components } from './components.ts';
+import { EventRecorder } from './event-recorder.ts';
 import type { CoordPorts } from './options.ts';
 
 export class LeaderTracker {
@@ -14,19 +15,23 @@ export class LeaderTracker {
   leaderChanges = 0;
   /** Defined while this member leads, as of the last `refresh`. */
   leases: LeaseAuthority | undefined;
+  readonly recorder: EventRecorder;
   private role: PaxosStatus['role'] = 'recovering';
   private readonly components: Components;
   private readonly ports: Pick<CoordPorts, 'clock' | 'log'>;
 
-  constructor(components: Components, ports: Pick<CoordPorts, 'clock' | 'log'>) {
+  constructor(components: Components, ports: Pick<CoordPorts, 'clock' | 'log' | 'events'>) {
     this.components = components;
     this.ports = ports;
+    this.recorder = new EventRecorder(ports, components.membership);
   }
 
   /** Reads the core's status and reacts to changes. */
   refresh(): void {
     const { components, ports } = this;
-    const { role, leader, leaderBallot: ballot } = components.paxos.status();
+    const status = components.paxos.status();
+    const { role, leader, leaderBallot: ballot } = status;
+    this.recorder.observeLeader(status);
     if (role !== this.role) {
       ports.log.info('role changed', { role, ballot });
       this.role = role;

@@ -1,6 +1,7 @@
 /** Test cluster: quorum members and raw NATS clients in one process, under virtual time. */
 
 import type { SecretSource } from '#protocol/auth/keyring.ts';
+import type { ServerEvent } from '#protocol/cluster/server-events.ts';
 import { decode, encode, type PayloadFormat } from '#protocol/core/codec.ts';
 import type { MemberId } from '#protocol/core/ids.ts';
 import { createSubjects, inboxPrefixes, isPeerSubject } from '#protocol/nats/subjects.ts';
@@ -13,7 +14,8 @@ import { LogOracle } from '#simulation/oracles/log-oracle.ts';
 import { SimulatedDisk } from '#simulation/world/disk.ts';
 import { isDiskFailure, SimulatedProcess } from '#simulation/world/process.ts';
 import { World } from '#simulation/world/world.ts';
-import type { Delivery } from '../../ports/actor.ts';
+import type { Clock, Delivery } from '../../ports/actor.ts';
+import type { EventLog } from '../../ports/event-log.ts';
 import type { AccessSettings } from '../api/access/coord-settings.ts';
 import type { GatewaySettings } from '../api/zookeeper/config/settings.ts';
 import type { CoordLimits } from '../config/limits.ts';
@@ -61,6 +63,8 @@ export class Cluster {
   readonly members: Member[] = [];
   /** The input pauses that the members have asked for. */
   readonly pausesMs: number[] = [];
+  /** What all members have recorded. */
+  readonly events: ServerEvent[] = [];
   private readonly options: ClusterOptions;
   private readonly size: number;
   private clients = 0;
@@ -147,6 +151,25 @@ export class Cluster {
     if (violation !== undefined) throw new Error(`${violation.checker}: ${violation.text}`);
   }
 
+  private createEventLog(id: MemberId, clock: Clock): EventLog {
+    const { events } = this;
+    const complete = (event: Parameters<EventLog['record']>[0]) => ({
+      server: `coord-${id}`,
+      atMs: clock.wallMs(),
+      ...event,
+    });
+    return {
+      record: (event) => void events.push(complete(event)),
+      begin(event) {
+        const begun = complete(event);
+        const index = events.push({ ...begun, isOngoing: true }) - 1;
+        return () => {
+          events[index] = { ...begun, lastedMs: clock.wallMs() - begun.atMs };
+        };
+      },
+    };
+  }
+
   private makeMember(id: MemberId): Member {
     const { world, options } = this;
     const name = `coord${id}`;
@@ -165,23 +188,30 @@ export class Cluster {
         listens: options.hasGateway ?? false,
         isExpectedFailure: isDiskFailure,
         create: (ports) =>
-          new CoordActor({ ...ports, pauseInput: (ms) => this.pausesMs.push(ms) } as CoordPorts, {
-            cluster: CLUSTER,
-            member: id,
-            initialClusterVersion: options.clusterVersion,
-            systemDigest: options.systemDigest ?? SYSTEM_DIGEST,
-            ...(member.bootstrap && { bootstrap: { clusterId: CLUSTER_ID, members } }),
-            ...(options.limits && { limits: options.limits }),
-            access: options.access?.(id),
-            ...(options.timing && { timing: options.timing }),
-            ...(options.hasGateway === true && {
-              zookeeper: {
-                ...simulatedGateway,
-                settings: { ...simulatedGateway.settings, ...options.gatewaySettings },
-              },
-            }),
-            observe: { applied: (slot) => this.logOracle.applied(name, slot) },
-          }),
+          new CoordActor(
+            {
+              ...ports,
+              events: this.createEventLog(id, ports.clock),
+              pauseInput: (ms) => this.pausesMs.push(ms),
+            } as CoordPorts,
+            {
+              cluster: CLUSTER,
+              member: id,
+              initialClusterVersion: options.clusterVersion,
+              systemDigest: options.systemDigest ?? SYSTEM_DIGEST,
+              ...(member.bootstrap && { bootstrap: { clusterId: CLUSTER_ID, members } }),
+              ...(options.limits && { limits: options.limits }),
+              access: options.access?.(id),
+              ...(options.timing && { timing: options.timing }),
+              ...(options.hasGateway === true && {
+                zookeeper: {
+                  ...simulatedGateway,
+                  settings: { ...simulatedGateway.settings, ...options.gatewaySettings },
+                },
+              }),
+              observe: { applied: (slot) => this.logOracle.applied(name, slot) },
+            },
+          ),
       }),
     };
     return member;

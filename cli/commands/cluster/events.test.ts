@@ -3,6 +3,41 @@ import { MesozooError } from '#protocol/core/errors.ts';
 import { FakeCluster, FakeTask, taskView } from '../../testing/fake-cluster.ts';
 import { settle, untilTrue } from '../../testing/until.ts';
 
+describe('events --servers', () => {
+  test("prints all servers' events in order, and names a server that does not answer", async () => {
+    const cluster = new FakeCluster({ skipsWaits: true });
+    const coord = (id: number) => ({
+      kind: 'coord',
+      server: `coord-${id}`,
+      process: `coord-${id}`,
+    });
+    const exit = { kind: 'exited', server: 'coord-1', atMs: 1_000, cause: 'SIGKILL' };
+    const children = [1, 2].map((id) => ({ ...coord(id), runs: id === 2 }));
+    cluster.serverReports = [
+      { ...coord(2), events: [{ kind: 'elected', server: 'coord-2', atMs: 2_000 }, { kind: '?' }] },
+      { kind: 'supervisor', server: 'supervisor', process: 'supervisor', children, events: [exit] },
+      { events: 'none' },
+    ];
+    expect(await cluster.run('events', '--servers')).toEqual({
+      exitCode: 0,
+      stdout:
+        '1970-01-01 00:00:01  coord-1 exited: SIGKILL\n1970-01-01 00:00:02  coord-2 was elected leader\n',
+      stderr: 'coord-1 does not answer, so the events that it has recorded are missing\n',
+    });
+    const { stdout } = await cluster.run('events', '--servers', '--json');
+    expect(JSON.parse(stdout.split('\n')[0]!)).toMatchObject({ servers: ['coord-1'], atMs: 1_000 });
+  });
+
+  test.each([
+    [[], 'no server answers on mz.server.events'],
+    [['7'], 'omit the task'],
+  ])('fails with %j', async (args, message) => {
+    const result = await new FakeCluster({ skipsWaits: true }).run('events', '--servers', ...args);
+    expect(result.exitCode).not.toBe(0);
+    expect(result.stderr).toContain(message);
+  });
+});
+
 describe('events', () => {
   test('prints each state change until Ctrl-C', async () => {
     const cluster = new FakeCluster();

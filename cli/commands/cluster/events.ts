@@ -1,7 +1,10 @@
-/** `mesozoo events [TASK]`: streams task state changes. */
+/** `mesozoo events [TASK]`: streams task state changes, or prints the servers' recent events. */
 
 import type { Command } from 'commander';
+import { gatherServerReports } from '#actors/shared/server-reports.ts';
 import { getAgentName } from '#protocol/agents/agent-ids.ts';
+import type { ServerReport } from '#protocol/cluster/server-events.ts';
+import { buildTimeline } from '#protocol/cluster/server-timeline.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { formatHealth } from '#protocol/tasks/check-results.ts';
 import { isFinal } from '#protocol/tasks/task-states.ts';
@@ -14,13 +17,18 @@ import { isOperator } from '../../core/permissions.ts';
 import { type CommandDeps, setAction } from '../../core/run-command.ts';
 import { formatState } from '../../format/labels.ts';
 import { sanitize } from '../../format/sanitize.ts';
-import { formatLocalClock } from '../../format/times.ts';
+import { formatLocalClock, formatLocalTime } from '../../format/times.ts';
 import { followEnds, readEnds } from '../../tasks/ends.ts';
 import { toEvent } from '../../tasks/follow.ts';
 import { findTask } from '../../tasks/lookup.ts';
 import { watchTaskEvents } from '../../tasks/task-events.ts';
 
 const POLL_MS = 2_000;
+
+interface EventsOptions {
+  readonly after?: string;
+  readonly servers?: boolean;
+}
 
 export function addEvents(program: Command, deps: CommandDeps): void {
   const command = program
@@ -31,14 +39,21 @@ export function addEvents(program: Command, deps: CommandDeps): void {
       '--after <position>',
       'stream only ends, and miss none: after a position, "now" or "oldest"',
     )
+    .option('--servers', 'print the recent exits, elections and pauses of the servers instead')
     .addHelpText(
       'after',
-      '\nExamples:\n  mesozoo events\n  mesozoo events report --json\n  mesozoo events --after oldest --json',
+      '\nExamples:\n  mesozoo events\n  mesozoo events report --json\n  mesozoo events --after oldest --json\n  mesozoo events --servers',
     );
   setAction(
     deps,
     command,
-    async (context, word: string | undefined, { after }: { after?: string }) => {
+    async (context, word: string | undefined, { after, servers }: EventsOptions) => {
+      if (servers && (after ?? word) !== undefined)
+        throw new MesozooError(
+          'BAD_ARGUMENT',
+          '--servers covers no tasks: omit the task and --after',
+        );
+      if (servers) return printServerEvents(context);
       if (after !== undefined && word !== undefined)
         throw new MesozooError('BAD_ARGUMENT', '--after covers all your tasks: omit the task');
       if (after !== undefined) return printEnds(context, after);
@@ -70,6 +85,27 @@ export function addEvents(program: Command, deps: CommandDeps): void {
       return outcome === 'ended' ? exitCodes.ok : signalToExitCode(outcome);
     },
   );
+}
+
+async function printServerEvents(context: Context): Promise<number> {
+  const { ports, subjects } = context.connection;
+  const reports = await new Promise<readonly ServerReport[]>((done) =>
+    gatherServerReports(ports, { subjects }, done),
+  );
+  if (reports.length === 0)
+    throw new MesozooError(
+      'UNAVAILABLE',
+      `no server answers on ${subjects.serverEvents()}: check that they run release 1.6 or later, and that NATS permits this subject`,
+    );
+  for (const entry of buildTimeline(reports))
+    if (context.json) context.printJson(entry, 'line');
+    else context.print(`${formatLocalTime(entry.atMs)}  ${sanitize(entry.message)}\n`);
+  for (const { server } of reports.flatMap(({ children = [] }) => children))
+    if (!reports.some((report) => report.server === server))
+      context.report(
+        `${sanitize(server)} does not answer, so the events that it has recorded are missing`,
+      );
+  return exitCodes.ok;
 }
 
 /** Prints each end with its position until an interrupt, and returns the exit code. */

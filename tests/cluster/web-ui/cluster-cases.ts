@@ -159,11 +159,11 @@ export function failoverCase(fixture: () => Fixture): void {
       // Without a quorum the master serves the web UI but cannot become leader.
       await Promise.all(['coord-1', 'coord-2'].map((coord) => cluster.kill(coord)));
       cluster.start('master-2');
-      await see('or earlier. coord-1 and coord-2 do not answer.', '.notice');
+      await see('coord-1 and coord-2 do not answer.', '.notice');
       await see('Outage', '.connection-status');
       await see('Waiting for the quorum');
-      // The page remembers what the restarted master has not seen.
-      await see('master-2 serves as the leading master');
+      // The restarted master has kept its events.
+      await see('master-2 began to serve as the leading master');
       expect(await page.evaluate('window.isSamePage')).toBe(true);
     },
   );

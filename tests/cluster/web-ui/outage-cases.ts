@@ -82,13 +82,13 @@ export function outageCases(fixture: () => Fixture): void {
     await see('No leader', 'tr:has(a[href$="coordinator.3"])');
     await page.setViewport({ width: 390, height: 780 });
     expect(await violations()).toEqual([]);
-    await press('coord-1 stopped answering');
+    await press('was elected leader');
     await see('will open once a leading master has confirmed');
     resume();
     await page.waitForSelector('iframe.charts');
     await page.select('.top select', 'quorum');
     await see('3 of 3 reachable');
-    await see('coord-1 answers again after');
+    await page.waitForFunction("!document.body.textContent.includes('Writes are paused')");
     await page.select('.top select', 'overview');
     await see('of 1 agent active', '.summary');
     await see('Live', '.connection-status');
@@ -102,11 +102,24 @@ export function outageCases(fixture: () => Fixture): void {
     const row = 'tr:has([title^="master.master-1"])';
     await see('connected', row);
     const resume = pauseProcesses('master-1');
-    await see('Silent since', row);
-    await see('master-1 stopped answering');
+    await see('Silent', row);
     await see('Leader since', 'tr:has([title^="master.master-2"])');
     resume();
-    await see('master-1 answers again after');
+    await see('master-1 ceased to serve as the leading master');
     await see('Standby', row);
+  });
+
+  test('a stalled NATS server is named, and no coord is blamed', testOptions, async () => {
+    const { cluster, open } = fixture();
+    await cluster.waitUntilHealthy();
+    const { see, page } = await open('#/quorum', laptop);
+    await see('3 of 3 reachable');
+    const silences = await countEntries(page, 'not answer');
+    const resume = pauseProcesses('nats');
+    await see('This master is not connected to NATS', '.notice');
+    resume();
+    await cluster.waitUntilHealthy();
+    await see('NATS was unreachable for');
+    expect(await countEntries(page, 'not answer')).toBe(silences);
   });
 }

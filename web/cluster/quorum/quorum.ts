@@ -1,11 +1,7 @@
 /** The Quorum view: the state of the coords and the masters, and what has happened to them. */
 import type { VNode } from 'preact';
-import {
-  type CoordView,
-  getServerName,
-  type QuorumView,
-  type ServerView,
-} from '../../model/quorum-view.ts';
+import { formatServerName } from '../../../protocol/cluster/server-events.ts';
+import type { CoordView, QuorumView, ServerView } from '../../model/quorum-view.ts';
 import { type Content, html } from '../../ui/html.ts';
 import { session } from '../api/connection.ts';
 import { loadQuorum } from '../api/quorum.ts';
@@ -32,6 +28,7 @@ const stateLabels: Readonly<Record<string, readonly [icon: string, label: string
   'elected.recovering': ['wait', 'Taking over'],
   contending: ['wait', 'Standby'],
   connecting: ['warn', 'Waiting for the quorum'],
+  unknown: ['wait', 'Not reported'],
 };
 
 const moreHeader = html`<th><span class="visually-hidden">More</span></th>`;
@@ -45,14 +42,14 @@ export function Quorum(): VNode {
 }
 
 function Coords({ result }: { result: RequestState<QuorumView> }): VNode {
-  const { coords = [], writesPausedSinceMs } = result.value ?? {};
+  const { coords = [], pause } = result.value ?? {};
   const newest = Math.max(0, ...coords.map(({ report }) => report?.decidedUpTo ?? 0));
   const renderCoord = (coord: CoordView) => {
     const { name, actor, report, isVoter } = coord;
     const behind = report && newest - report.decidedUpTo;
     const progress = report && `Ballot ${report.ballot}, zxid 0x${report.zxid.toString(16)}`;
     // Between its attempts to be elected, a coord is in the state `following`.
-    const role = writesPausedSinceMs && report?.role === 'following' ? 'leaderless' : report?.role;
+    const role = pause && report?.role === 'following' ? 'leaderless' : report?.role;
     return html`<tr key=${actor}>
       <td><b>${name}</b>${!isVoter && html` <small>non-voting</small>`}<small class="address wide-only">${report?.clientAddress}</small></td>
       ${renderCells(coord, role)}
@@ -72,12 +69,12 @@ function Coords({ result }: { result: RequestState<QuorumView> }): VNode {
   <//>`;
 }
 
-function Summary({ coords, failureTolerance, writesPausedSinceMs }: QuorumView): VNode {
+function Summary({ coords, failureTolerance, pause }: QuorumView): VNode {
   const reachable = coords.filter(({ report }) => report).length;
-  const icon = writesPausedSinceMs ? 'fail' : reachable < coords.length ? 'warn' : 'run';
+  const icon = pause ? 'fail' : reachable < coords.length ? 'warn' : 'run';
   const assess = () => {
     if (failureTolerance < 0) return 'The quorum is lost.';
-    if (writesPausedSinceMs) return 'No coord leads.';
+    if (pause) return 'No coord leads.';
     if (coords.length === 1) return 'A single coord has no failure tolerance.';
     if (failureTolerance === 0) return 'One more voter failure would lose the quorum.';
     return `Failure tolerance: ${failureTolerance}.`;
@@ -92,10 +89,14 @@ function Summary({ coords, failureTolerance, writesPausedSinceMs }: QuorumView):
 function Masters({ result }: { result: RequestState<QuorumView> }): VNode {
   const { masters: listed = [], masterId: connected } = session.value ?? {};
   const seen = result.value?.masters ?? [];
-  // A master that stalled before the recording began is known only from the election.
+  // A master of release 1.5, or a stalled one without a supervisor, is known only from the election.
   const unseen = listed
-    .map(({ masterId }) => ({ name: getServerName(masterId), actor: `master.${masterId}` }))
-    .filter(({ name }) => result.value && !seen.some((master) => master.name === name));
+    .map(({ masterId }) => ({
+      name: formatServerName(masterId),
+      actor: `master.${masterId}`,
+      state: 'unknown',
+    }))
+    .filter(({ actor }) => result.value && !seen.some((master) => master.actor === actor));
   const masters = [...seen, ...unseen];
   const renderMaster = (master: ServerView) => {
     const { name, actor, state } = master;
@@ -103,7 +104,7 @@ function Masters({ result }: { result: RequestState<QuorumView> }): VNode {
     return html`<tr key=${actor}>
       <td title=${actor}><b>${name}</b>${actor === `master.${connected}` && html` <small>connected</small>`}
         ${host && html`<small class="address"><a class="link" href=${`//${host}/`}>${host}</a></small>`}</td>
-      ${renderCells(master, state?.path)}
+      ${renderCells(master, state)}
       <td class="right"><${ChartLink} of=${[actor]} /></td>
     </tr>`;
   };
@@ -120,17 +121,16 @@ const linkCharts = (servers: readonly ServerView[]) =>
 
 /** Renders the state, the uptime and the last exit. */
 function renderCells(server: ServerView, path: string | undefined): Content {
-  const { state, startedAtMs, downSinceMs, lastExit } = server;
-  const hasExited = downSinceMs !== undefined && (lastExit?.atMs ?? 0) >= downSinceMs;
+  const { hasExited, startedAtMs, electedAtMs, lastExit } = server;
   const [icon, label] =
-    downSinceMs !== undefined || path === undefined
+    path === undefined
       ? ['fail', hasExited ? 'Exited' : 'Silent']
       : (stateLabels[path] ?? ['warn', path]);
-  const sinceMs = downSinceMs ?? (label === 'Leader' && state?.path === path && state?.sinceMs);
+  const sinceMs = label === 'Exited' ? lastExit?.atMs : label === 'Leader' && electedAtMs;
   return html`<td class="wraps"><span class="status-label">
       <${StatusIcon} kind=${icon} />
       <span>${sinceMs ? html`<b>${label}</b> since <${Clock} atMs=${sinceMs} seconds />` : label}</span>
     </span></td>
-    <td data-label="Uptime">${startedAtMs && !downSinceMs ? html`<${Since} atMs=${startedAtMs} />` : '–'}</td>
+    <td data-label="Uptime">${startedAtMs && path !== undefined ? html`<${Since} atMs=${startedAtMs} />` : '–'}</td>
     <td class="wraps" data-label="Last exit">${lastExit ? html`<span><${Clock} atMs=${lastExit.atMs} seconds />, ${lastExit.cause}</span>` : '–'}</td>`;
 }

@@ -19,7 +19,7 @@ interface Outage {
   readonly title: string;
   readonly sinceMs: number;
   readonly text: string;
-  /** True if it may have begun before the master started to record. */
+  /** True if it may have begun earlier. */
   readonly mayBeOlder?: boolean;
 }
 
@@ -33,13 +33,11 @@ const outage = computed((): Outage | undefined => {
   const view = quorum.value;
   const describe = (servers: readonly ServerView[] = []) =>
     `${formatSilentServers(servers)} ${STILL_WORKS}`;
-  const pausedMs = view?.writesPausedSinceMs;
-  if (view && pausedMs !== undefined && clusterNowMs() - pausedMs >= PAUSE_SHOWN_AFTER_MS)
+  if (view?.pause && clusterNowMs() - view.pause.sinceMs >= PAUSE_SHOWN_AFTER_MS)
     return {
       title: view.failureTolerance < 0 ? 'No quorum' : 'No leading coord',
-      sinceMs: pausedMs,
+      ...view.pause,
       text: view.coords.length === 0 ? `No coord answers. ${STILL_WORKS}` : describe(view.coords),
-      mayBeOlder: pausedMs - view.recordedSinceMs < PAUSE_SHOWN_AFTER_MS,
     };
   const sinceMs = leaderlessSinceMs.value;
   if (sinceMs === undefined) return undefined;

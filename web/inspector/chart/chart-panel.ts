@@ -5,9 +5,10 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { formatDuration } from '../../../protocol/core/format.ts';
 import { inferTransitions } from '../../chart/infer-transitions.ts';
 import { type Detail, pickLayout } from '../../chart/layout.ts';
+import { getDisplayedStep } from '../../live/address.ts';
 import * as store from '../../live/store.ts';
 import { formatActorName, getTone, isLeading } from '../../model/format.ts';
-import { isEnded, isGone, type Step } from '../../model/history.ts';
+import { isEnded, isGone, isSilent, type Step } from '../../model/history.ts';
 import { getActivePaths } from '../../model/state-value.ts';
 import { classes, html } from '../../ui/html.ts';
 import { Icon } from '../../ui/icons.ts';
@@ -22,7 +23,7 @@ export function ChartPanel({ sessionId }: { sessionId: string }): VNode {
   // The URL can name an actor that has not reported yet, or that the history has evicted. A known
   // actor has no step at a displayed moment before its first one.
   const actor = store.history.actors.get(sessionId);
-  const step = actor && store.history.stepAt(actor, store.moment.value);
+  const step = getDisplayedStep(sessionId);
   const stateText = step?.toText ?? '';
   const title = actor === undefined ? sessionId : formatActorName(actor.kind, actor.name);
   const ended = step !== undefined && isEnded(step);
@@ -38,12 +39,12 @@ export function ChartPanel({ sessionId }: { sessionId: string }): VNode {
         <h2 class="panel-title">${title}</h2>
         ${!ended && isLeading(stateText) && html`<span class="badge">leader</span>`}
         <span class="panel-state" aria-live="polite">
-          ${step === undefined && store.moment.value !== undefined && html`<b class="state-gone">not recorded at this moment</b>`}
+          ${step === undefined && html`<b class="state-gone">${store.moment.value === undefined ? 'no state reported' : 'not recorded at this moment'}</b>`}
           ${
             step !== undefined &&
             html`<i class="dot"></i>${
               isGone(step)
-                ? html`<b class="state-gone">gone</b>`
+                ? html`<b class="state-gone">${isSilent(step) ? `silent; last known state: ${stateText}` : 'gone'}</b>`
                 : html`<${StatePath} text=${stateText} />`
             }`
           }

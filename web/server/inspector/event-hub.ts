@@ -67,28 +67,16 @@ export class EventHub {
   private warning: string | undefined;
   private heartbeat: Timer;
 
-  /** `earlier` has events that were recorded before this hub existed. */
-  constructor(options: EventHubOptions, earlier?: ReplayBuffer) {
+  constructor(options: EventHubOptions) {
     this.options = options;
     const handlers: SourceHandlers = {
       onEvent: (event) => this.handleEvent(event),
       onErrorChange: (message) => this.handleWarning(message),
     };
-    this.inspection = options.createSource?.(handlers) ?? this.listen(handlers, earlier);
+    this.inspection =
+      options.createSource?.(handlers) ?? new InspectionListener({ ...options, ...handlers });
     this.watchAll();
     this.heartbeat = options.clock.after(HEARTBEAT_MS, () => this.pingClients());
-  }
-
-  private listen(handlers: SourceHandlers, earlier: ReplayBuffer | undefined): InspectionListener {
-    const listener = new InspectionListener({ ...this.options, ...handlers });
-    const lastEvents = new Map<string, InspectionEvent>();
-    for (const text of earlier?.texts() ?? []) {
-      const { event } = JSON.parse(text) as { event: InspectionEvent };
-      this.serverBuffer.add(event, text);
-      lastEvents.set(event.sessionId, event);
-    }
-    for (const event of lastEvents.values()) listener.adopt(event);
-    return listener;
   }
 
   addInspector(socket: WebSocket): void {
@@ -229,6 +217,6 @@ export function parseWatchRequest(data: RawData): readonly InspectStartInput[] |
   });
 }
 
-export function serializeItem(event: InspectionEvent): string {
+function serializeItem(event: InspectionEvent): string {
   return `{"at":${Number(event.createdAt)},"event":${JSON.stringify(event)}}`;
 }
