@@ -82,7 +82,7 @@ export function outageCases(fixture: () => Fixture): void {
     await see('No leader', 'tr:has(a[href$="coordinator.3"])');
     await page.setViewport({ width: 390, height: 780 });
     expect(await violations()).toEqual([]);
-    await press('was elected leader');
+    await page.click('.recent-events a');
     await see('will open once a leading master has confirmed');
     resume();
     await page.waitForSelector('iframe.charts');
