@@ -56,7 +56,14 @@ export const isServerReport = record({
   state: optional(name),
   /** A supervisor's coords and masters. */
   children: optional(
-    list(record({ kind: oneOf(['coord', 'master'] as const), server: name, process: name, runs: flag })),
+    list(
+      record({
+        kind: oneOf(['coord', 'master'] as const),
+        server: name,
+        process: name,
+        runs: flag,
+      }),
+    ),
   ),
   /** Oldest first. The reader drops those that it does not know, such as a later release's. */
   events: check<readonly ServerEvent[]>(Array.isArray),

@@ -39,7 +39,7 @@ it.each<[string, ServerEvent[], string[]]>([
   [
     'a reconnect during a long pause is not its cause',
     [period('paused', 1, 0, 60_000), period('disconnected', 1, 29_950, 100)],
-    ['Writes paused for 1m at coord-1', 'NATS was unreachable for 0.1s from coord-1'],
+    ['Writes paused for 1m at coord-1', 'coord-1 reconnected to NATS'],
   ],
   [
     'a coord that two leaders miss is listed once',

@@ -9,6 +9,8 @@ export interface TimelineEntry extends Omit<ServerEvent, 'server'> {
 
 /** Servers notice the same failure, and its end, up to this far apart. */
 const AGREEMENT_MS = 5_000;
+/** A NATS server that accepts a connection this soon has not failed. It may have dropped a slow one. */
+const RECONNECT_MS = 200;
 const names = new Intl.ListFormat('en-GB');
 
 /** Returns the entries, oldest first. */
@@ -69,6 +71,8 @@ function describe(event: ServerEvent, servers: string, lacksNats: boolean): stri
     case 'silent':
       return `${servers} ${isOngoing ? 'does' : 'did'} not answer the leading coord${duration}`;
     case 'disconnected':
+      if (lastedMs !== undefined && lastedMs < RECONNECT_MS)
+        return `${servers} reconnected to NATS`;
       return `NATS ${isOngoing ? 'is' : 'was'} unreachable${duration} from ${servers}`;
     case 'paused': {
       const reason = lacksNats ? ', because NATS was unreachable' : '';

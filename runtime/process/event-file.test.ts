@@ -40,6 +40,14 @@ it('keeps events across a restart, which leaves the end of a period unknown', as
   ]);
 });
 
+it('begins no period during a stop', async () => {
+  const file = open();
+  file.onStopping();
+  file.begin({ kind: 'disconnected' });
+  await file.flush();
+  expect(await restart()).toEqual([started]);
+});
+
 it('lets a crash loop displace only its own events', async () => {
   const file = open();
   file.record({ kind: 'exited', server: 'nats' });

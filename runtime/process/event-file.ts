@@ -33,6 +33,7 @@ export class EventFile implements EventLog {
   private events: readonly ServerEvent[];
   private savedEvents: readonly ServerEvent[];
   private writing = Promise.resolve();
+  private isStopping = false;
 
   constructor(options: EventFileOptions) {
     this.options = options;
@@ -46,6 +47,7 @@ export class EventFile implements EventLog {
   }
 
   begin(event: NewEvent): () => void {
+    if (this.isStopping) return () => undefined;
     const begun = this.add({ ...event, isOngoing: true });
     return () => {
       const { isOngoing: _, ...rest } = begun;
@@ -73,6 +75,11 @@ export class EventFile implements EventLog {
     return transport.subscribe(createSubjects(cluster).serverEvents(), (delivery) =>
       handleProcessRequest(delivery, { transport, log }, request, report),
     );
+  }
+
+  /** Begins no more periods: losing its leader or its connection is part of a server's stop. */
+  onStopping(): void {
+    this.isStopping = true;
   }
 
   /** Resolves when the events so far are written, or their write has failed. */

@@ -126,6 +126,7 @@ export async function runProcess<Kind extends ProcessKind, P extends HostedPorts
           );
     const signal = await Promise.race([signalled, prepared.waitForStop?.() ?? signalled]);
     log.info('stopping', { signal });
+    events?.onStopping();
     await stopReadyFile?.();
     await new Promise<void>((resolve) => host.stop(resolve));
     inspection.end();
