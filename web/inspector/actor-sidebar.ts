@@ -184,6 +184,8 @@ function NoActors({ total }: { total: number }): VNode {
         Clear the filter
       </button>
     </div>`;
+  if (store.moment.value !== undefined)
+    return html`<div class="actors-empty"><p>No actors were recorded at this moment.</p></div>`;
   const isOpen = store.connection.value.state === 'open';
   return html`<div class="actors-empty">
     <p>${isOpen ? 'No actors yet.' : 'Not connected yet.'}</p>

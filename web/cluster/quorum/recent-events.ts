@@ -28,8 +28,9 @@ export function RecentEvents({ result }: { result: RequestState<QuorumView> }): 
       chart &&
       hasPermission('operate') &&
       `#/charts?${formatHash([chart.actor], { at: atMs, known: chart }).slice(1)}`;
+    const icon = chart?.state === 'stopped' ? 'ended' : icons[kind];
     return html`<li key=${`${kind} ${servers} ${atMs}`}>
-      <${Clock} atMs=${atMs} seconds /><${StatusIcon} kind=${icons[kind]} />
+      <${Clock} atMs=${atMs} seconds /><${StatusIcon} kind=${icon} />
       ${href ? html`<a class="link" href=${href} title="Open the statechart at this moment">${message}</a>` : html`<span>${message}</span>`}
     </li>`;
   };
