@@ -133,7 +133,7 @@ test("a user may publish to masters only under the user's own prefix, and to coo
     masterRows.map(({ pattern }) => `mz.as.ada~2el.${toConcreteSubject(pattern)}`),
   );
   const plain = await publishes(listSubjectsUnder('mz'));
-  expect(getAreas(plain)).toEqual(['task', 'znode', 'session', 'quorum']);
+  expect(getAreas(plain)).toEqual(['task', 'znode', 'session', 'quorum', 'server']);
   expect(plain.filter((each) => each.startsWith('mz.quorum.'))).toEqual(['mz.quorum.state']);
   expect(plain.filter((each) => /^mz\.task\.(?!at\.)|reconfig/.test(each))).toEqual([]);
   expect(

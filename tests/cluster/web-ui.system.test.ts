@@ -101,8 +101,11 @@ describe('the web UI', () => {
     const leads = await getSessionId(page, lit('serving'));
     const follows = await getSessionId(page, lit('contending'));
     cluster.signal(await cluster.leadingMaster(), 'SIGKILL');
-    const lastKnown = '::-p-text(last known state: elected.leading.serving)';
-    await page.waitForSelector(`[data-session="${leads}"] ${lastKnown}`, { timeout });
+    const readState = () =>
+      page.$eval(`[data-session="${leads}"] .panel-state`, (state) => state.textContent);
+    await expect
+      .poll(readState, { timeout })
+      .toContain('last known state: elected.leading.serving');
     await page.waitForSelector(`[data-session="${follows}"] ${lit('serving')}`, { timeout });
     expect(errors).toEqual([]);
     await page.close();
