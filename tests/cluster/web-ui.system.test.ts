@@ -14,7 +14,7 @@ import { longMasterSessionEnv, requestJson, startCluster, type TestCluster } fro
 import { actionCases } from './web-ui/action-cases.ts';
 import { clusterCases, failoverCase } from './web-ui/cluster-cases.ts';
 import type { Fixture } from './web-ui/fixture.ts';
-import { outageCases } from './web-ui/outage-cases.ts';
+import { outageCases, stalledNatsCase } from './web-ui/outage-cases.ts';
 import { remedyCases } from './web-ui/remedy-cases.ts';
 import { serverCases } from './web-ui/server-cases.ts';
 import { serviceCases } from './web-ui/service-cases.ts';
@@ -113,6 +113,7 @@ describe('the web UI', () => {
 
   // After the inspector's case, which would also list the masters that these cases kill.
   describe('remedies', () => remedyCases(() => fixture));
+  stalledNatsCase(() => fixture);
   failoverCase(() => fixture);
 });
 

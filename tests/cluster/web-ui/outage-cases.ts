@@ -108,14 +108,19 @@ export function outageCases(fixture: () => Fixture): void {
     await see('master-1 ceased to serve as the leading master');
     await see('Standby', row);
   });
+}
 
+/** The stall can end the masters' sessions, so the leader may still change after this case. */
+export function stalledNatsCase(fixture: () => Fixture): void {
   test('a stalled NATS server is named, and no coord is blamed', testOptions, async () => {
     const { cluster, open } = fixture();
     await cluster.waitUntilHealthy();
     const { see, page } = await open('#/quorum', laptop);
     await see('3 of 3 reachable');
     const silences = await countEntries(page, 'not answer');
-    const resume = pauseProcesses('nats');
+    const resume = () => cluster.signal('nats', 'SIGCONT');
+    cluster.signal('nats', 'SIGSTOP');
+    onTestFinished(resume);
     await see('This master is not connected to NATS', '.notice');
     resume();
     await cluster.waitUntilHealthy();
