@@ -96,7 +96,9 @@ async function captureQuorum(browser: Browser, url: string): Promise<void> {
   const leader = await cluster.leadingCoord();
   cluster.signal(leader, 'SIGKILL');
   await see('Writes paused for');
-  await see(`${leader} started`, '.recent-events li:first-child');
+  // The exit, the pause, the election and the new start come in any order.
+  await see(`${leader} started`, '.recent-events li:nth-child(-n + 4)');
+  await see(`${leader} exited`, '.recent-events');
   await see('3 of 3 reachable');
   await saveImage(page, 'quorum');
   await close();
