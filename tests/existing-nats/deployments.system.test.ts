@@ -31,7 +31,7 @@ async function openPlainShell() {
   const shell = await openShell();
   delete shell.env.MESOZOO_NATS;
   const runBanner = async (banner: string) => {
-    const commands = banner.match(/(?<=^ {2}.*mesozoo )(submit|zk ls) .*/gm)!;
+    const commands = banner.match(/(?<=^ {2}.*mesozoo )(submit|status)\b.*/gm)!;
     expect(commands).toHaveLength(2);
     for (const command of commands)
       await shell.run(`mkdir -p elsewhere && cd elsewhere && mesozoo ${command} </dev/null`);
