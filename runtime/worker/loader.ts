@@ -43,6 +43,19 @@ export function providePackages(): void {
   });
 }
 
+/**
+ * `npm init` writes `"type": "commonjs"`, under which Node refuses the `import` that TypeScript
+ * accepts there. So a `.ts` file is always an ES module, and CommonJS needs `.cts`.
+ */
+export function loadTypeScriptAsModules(): void {
+  registerHooks({
+    load(url, context, next) {
+      const isTypeScript = url.startsWith('file:') && new URL(url).pathname.endsWith('.ts');
+      return next(url, isTypeScript ? { ...context, format: 'module-typescript' } : context);
+    },
+  });
+}
+
 /** Returns the functions by name. Rejects with a DefinitionError, or with what an import throws. */
 export async function loadFunctions(
   files: readonly string[],

@@ -115,6 +115,16 @@ test("a project's own copy of the library comes first, also in CommonJS", async 
   expect(await ended).toMatchObject({ exitCode: 5 });
 });
 
+test('a project of "npm init" may import in its TypeScript files', async () => {
+  const { run, ended } = startWorker({
+    'package.json': '{ "type": "commonjs" }',
+    'code.ts': 'export const code: number = 5;',
+    'a.ts': `${IMPORT}import { code } from './code.ts';${define('a', '() => process.exit(code)')}`,
+  });
+  await run([{ function: 'a' }]);
+  expect(await ended).toMatchObject({ exitCode: 5 });
+});
+
 test('the watchdog blames the call that blocks the loop, and not one that is only overdue', async () => {
   const waits = define('waits', '() => new Promise(() => {})');
   const spins = define('spins', 'async () => { for (;;) await null; }');

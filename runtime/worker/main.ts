@@ -11,7 +11,13 @@ import { disableFastApiCalls } from '../process/v8-flags.ts';
 import { listenForAgent } from './agent-socket.ts';
 import { currentCall, FunctionRunner } from './function-runner.ts';
 import { createJournal, recordStarted, recordTimedOut } from './journal.ts';
-import { buildDeclaration, DefinitionError, loadFunctions, providePackages } from './loader.ts';
+import {
+  buildDeclaration,
+  DefinitionError,
+  loadFunctions,
+  loadTypeScriptAsModules,
+  providePackages,
+} from './loader.ts';
 import { Watchdog } from './watchdog.ts';
 
 async function main([grace, concurrency, ...files]: string[], sandbox: string): Promise<void> {
@@ -19,6 +25,7 @@ async function main([grace, concurrency, ...files]: string[], sandbox: string): 
   const graceMs = Number(grace);
   const journal = openJournal(sandbox);
   providePackages();
+  loadTypeScriptAsModules();
   const functions = await loadFunctions(files);
   const declaration = buildDeclaration(functions.values(), Number(concurrency));
   const flush = () => worker.flush();
