@@ -69,6 +69,15 @@ test('if no agent has the directory, the error names a remedy', () => {
   );
 });
 
+test('an agent that registers during the search is asked too', () => {
+  cluster.run(4_000);
+  const pending = cluster.send('task.submit', Buffer.from(JSON.stringify(request)));
+  cluster.run(480);
+  agent('a1', '1:2:3');
+  cluster.run(2_000);
+  expect(cluster.get(pending.answer!.taskId as string).attempt?.agentId).toBe('a1');
+});
+
 test.each([
   ['constraints', { constraints: [{ attribute: 'agentId', in: ['far'] }] }],
   ['resources', { resources: { gpus: 1 } }],

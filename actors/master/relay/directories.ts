@@ -281,6 +281,8 @@ export class DirectoryProber implements DirectorySearch {
   private finishIfDone(id: string, probe: Probe): void {
     // The timer for `GRACE_MS` is never cancelled, so it also fires for a probe that has ended.
     if (!this.probes.has(id)) return;
+    // An agent that has registered meanwhile may be the one with the directory.
+    if (probe.queriesAll && probe.pending.size === 0) this.queryAll(id, probe);
     const elapsedMs = this.deps.clock.monotonicMs() - probe.startedAtMs;
     const isComplete = probe.pending.size === 0 && (!probe.queriesAll || this.deps.isSettled());
     const isEnough =
