@@ -104,6 +104,7 @@ const repeatable: { readonly [Name in CallName]?: Rule<Name> } & Record<PublicNa
   'source.create': true,
   'source.missing': true,
   'source.put': true,
+  'task.account': true,
   'task.attach': true,
   'task.change': true,
   'task.ends': true,

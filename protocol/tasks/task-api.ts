@@ -376,6 +376,15 @@ export const taskEndpoints = {
     audit: 'none',
     webUi: false,
   }),
+  'task.account': defineEndpoint({
+    description:
+      "Returns the Unix account of the caller's tasks, unless that is their agent's own.",
+    request: z.strictObject({}),
+    reply: replyType<{ account?: string | undefined }>(),
+    permission: 'user',
+    audit: 'none',
+    webUi: false,
+  }),
   'task.plan': defineEndpoint({
     description: 'Dry run of a submission: where the task would run, or why it would wait.',
     request: submitRequest,

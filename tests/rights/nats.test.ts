@@ -75,6 +75,7 @@ const rows: readonly Row[] = [
   ['task.wait', 'everybody', { taskIds: all, timeoutSeconds: 0 }],
   ['task.ends', 'everybody', { after: 'oldest' }],
   ['task.ends', 'ownerOrOperator', { after: 'oldest', owner: 'ada' }],
+  ['task.account', 'everybody', {}],
   ['task.usage', 'everybody', {}],
   ['task.stats', 'everybody', {}],
   ['task.history', 'everybody', {}],

@@ -255,7 +255,12 @@ export async function fetchOwnerAccount(
   { call }: Pick<Connection, 'call'>,
   env: Environment,
 ): Promise<string | undefined> {
-  return Object.keys(env).length === 0 ? undefined : (await call('user.get', {})).account;
+  if (Object.keys(env).length === 0) return undefined;
+  // A leader of 1.5 has only the first request. Another NATS account may import only the second.
+  const reply = await call('user.get', {}, { retryTimeoutMs: 0 }).catch(() =>
+    call('task.account', {}),
+  );
+  return reply.account;
 }
 
 /** `account` is a name or a uid, as in a request's `user`. */

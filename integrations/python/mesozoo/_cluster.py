@@ -82,6 +82,17 @@ class Cluster(Requester):
         keyed = {"idempotencyKey": _create_key(), **request}
         return await self._send_task("task.submit", keyed, here, headers, None, retry_seconds)
 
+    async def _fetch_account(self, retry_seconds: float | None) -> str | None:
+        """Returns the Unix account of this user's tasks, unless that is their agent's own."""
+        # A leader of 1.5 has only this request. Another NATS account may import only the next.
+        try:
+            reply = await self.request("user.get", {}, idempotent=True, retry_seconds=0)
+        except MesozooError:
+            reply = await self.request(
+                "task.account", {}, idempotent=True, retry_seconds=retry_seconds
+            )
+        return reply.get("account")
+
     async def _send_task(
         self,
         subject: str,
@@ -100,8 +111,8 @@ class Cluster(Requester):
             task = {**task, "cwd": resolve_directory(task.get("cwd", ""))}
         marker = None
         if here:
-            user = await self.request("user.get", {}, idempotent=True, retry_seconds=retry_seconds)
-            task = inherit_environment(task, bool(headers), user.get("account"))
+            account = await self._fetch_account(retry_seconds)
+            task = inherit_environment(task, bool(headers), account)
             if not has_source:
                 marker = Marker(task["cwd"])
                 task["cwdMarker"] = marker.name

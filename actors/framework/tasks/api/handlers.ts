@@ -220,6 +220,7 @@ export function createTaskHandlers(
         framework.searches.answer(request, caller, sendReply, refuse);
       },
     },
+    'task.account': (_, caller) => ({ account: deps.getAccount(caller.name) }),
     'task.usage': (filter) =>
       archiver.accounting.usage([...taskStore.ended(), ...taskStore.endedCalls], filter),
     'task.history': ({ acceptLoss }) => {
