@@ -19,9 +19,10 @@ type Release = keyof typeof RELEASES;
 const BOTH = ['previous', 'next'] as const;
 const FOLLOW_TIMEOUT_MS = 3_600_000;
 const NEXT_PACKAGE = '/mnt/next/lib/node_modules/mesozoo';
-/** The hosts' own commands are those of the previous release, and their Python is Debian's. */
+/** The hosts' own commands are those of the previous release. */
 const CLIENTS = {
-  previous: 'export PYTHONPATH=/mnt/previous-python:/mnt/python-packages',
+  previous: `export PYTHONPATH=/mnt/previous-python:/mnt/python-packages
+    PATH=/mnt/python/bin:$PATH`,
   next: `export PYTHONPATH=${NEXT_PACKAGE}/integrations/python:/mnt/python-packages
     PATH=${NEXT_PACKAGE}/cli:${NEXT_PACKAGE}/cli/slurm/bin:/mnt/python/bin:$PATH`,
 };
@@ -114,12 +115,8 @@ export class MixedReleases {
     const check = (feature: string, isPassed: boolean, output: string) =>
       isPassed ? passed.push(feature) : timeline.fail(`${NAME}, ${feature}: ${output}`);
     for (const [feature, script] of Object.entries(features)) {
-      // The previous module has no pool.
-      if (feature === 'pool' && client === 'previous') continue;
       const { code, all } = await this.run(host, client, variables, script);
-      if (feature === 'pool' && agent === 'previous')
-        check('refused pool', code === 1 && all.includes('upgrade its host'), all);
-      else check(feature, code === 0, `exit code ${code}\n${all.slice(-2000)}`);
+      check(feature, code === 0, `exit code ${code}\n${all.slice(-2000)}`);
     }
     if (client === 'next') {
       const { masters = [] } = await this.cluster.readStatus();
