@@ -51,7 +51,7 @@ async function probe(port: number, path: string): Promise<string> {
 function runStatus(): Promise<object> {
   const cli = join(import.meta.dirname, '../../cli/mesozoo');
   return new Promise((done) =>
-    execFile(cli, ['status', '--nats', cluster.natsUrl], (error, stdout, stderr) =>
+    execFile(cli, ['status', '--servers', '--nats', cluster.natsUrl], (error, stdout, stderr) =>
       done({ code: error?.code ?? 0, stdout, stderr }),
     ),
   );

@@ -45,6 +45,9 @@ beforeAll(async () => {
   write('my project/build.sh', '#!/bin/sh\necho "built $* for $STAGE"\n');
   write('my project/report.sh', 'echo report\n');
   write('my project/job.json', '{"tasks":[{"name":"fetch","command":"cat report.sh"}]}');
+  write('my project/package.json', '{}');
+  write('my project/package-lock.json', '{"lockfileVersion":3,"packages":{}}');
+  write('my project/render.ts', "require('node:fs').writeFileSync('out', 'rendered');\n");
   if (hasNamespaces) isolatedAgent = startIsolatedAgent();
 }, 120_000);
 afterAll(async () => {
@@ -106,10 +109,16 @@ function runShell(command: string, env: Record<string, string> = {}): Promise<Sh
 it('the examples of submit --help work verbatim', async () => {
   const help = (await runShell('mesozoo submit --help')).output;
   const examples = [...help.matchAll(/^ {2}(mesozoo submit .*)$/gm)].map(([, command]) => command!);
+  const before = readdirSync(project);
   const outputs: string[] = [];
   for (const example of examples) {
     const { exitCode, output, errors } = await runShell(example);
-    expect({ example, exitCode, errors }).toEqual({ example, exitCode: 0, errors: '' });
+    const notices = example.includes('--source') ? /^(mesozoo: .*\n)+$/ : /^$/;
+    expect({ example, exitCode, errors }).toEqual({
+      example,
+      exitCode: 0,
+      errors: expect.stringMatching(notices),
+    });
     outputs.push(output);
   }
   expect(outputs).toEqual([
@@ -117,6 +126,7 @@ it('the examples of submit --help work verbatim', async () => {
     '1000\n',
     expect.stringMatching(/its constraints hold for no agent|asks for more/),
     expect.stringMatching(/^rank [01] of 2 on .*\nrank [01] of 2 on .*\n$/),
+    '',
     expect.stringMatching(/^(element \d+\n){20}$/),
     expect.stringMatching(/^\d+ \/etc\/\w+\n\d+ \/etc\/\w+\n$/),
     'built --all for test\n',
@@ -124,7 +134,8 @@ it('the examples of submit --help work verbatim', async () => {
     'report\n',
     expect.stringContaining('echo report'),
   ]);
-  expect(readdirSync(project).sort()).toEqual(['build.sh', 'job.json', 'report.sh']);
+  expect(readFileSync(join(project, 'out'), 'utf8')).toBe('rendered');
+  expect(readdirSync(project).sort()).toEqual([...before, 'out'].sort());
 }, 120_000);
 
 it("a task inherits the submitter's directory, environment and umask, and listings show no values", async () => {

@@ -90,12 +90,12 @@ export function actionCases(fixture: () => Fixture): void {
     await see('kim', '.user-menu');
     await go(page, '#/submit');
     await fill('#field-command', 'echo private');
-    await go(page, '#/tasks?q=private');
+    await go(page, '#/tasks?q=layoffs');
     await see('No task matches');
     await press('Overview');
     await press('kim');
     await press('Log out');
-    await expect.poll(() => page.url()).not.toContain('private');
+    await expect.poll(() => page.url()).not.toContain('layoffs');
     await go(page, `#login=${btoa(`lou:${second}`)}`);
     await see('lou', '.user-menu');
     // The entries are kim's Overview, search and form.

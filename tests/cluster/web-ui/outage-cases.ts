@@ -98,6 +98,13 @@ export function outageCases(fixture: () => Fixture): void {
   test('a stalled master is listed as silent by the next one', testOptions, async () => {
     const { cluster, open } = fixture();
     await cluster.waitUntilHealthy();
+    // The page comes from master-1, and only a leader ceases to serve.
+    if ((await cluster.leadingMaster()) !== 'master-1') {
+      await cluster.kill('master-2');
+      await expect.poll(() => cluster.leadingMaster()).toBe('master-1');
+      cluster.start('master-2');
+      await cluster.waitUntilHealthy();
+    }
     const { see } = await open('#/quorum', laptop);
     const row = 'tr:has([title^="master.master-1"])';
     await see('connected', row);
