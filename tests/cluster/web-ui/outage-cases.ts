@@ -100,12 +100,12 @@ export function outageCases(fixture: () => Fixture): void {
     await cluster.waitUntilHealthy();
     // The page comes from master-1, and only a leader ceases to serve.
     if ((await cluster.leadingMaster()) !== 'master-1') {
-      await cluster.kill('master-2');
-      await expect.poll(() => cluster.leadingMaster()).toBe('master-1');
-      cluster.start('master-2');
-      await cluster.waitUntilHealthy();
+      const resumeOther = pauseProcesses('master-2');
+      await expect.poll(() => cluster.leadingMaster(), longTimeout).toBe('master-1');
+      resumeOther();
     }
     const { see } = await open('#/quorum', laptop);
+    await see('Standby', 'tr:has([title^="master.master-2"])');
     const row = 'tr:has([title^="master.master-1"])';
     await see('connected', row);
     const resume = pauseProcesses('master-1');
