@@ -99,7 +99,7 @@ async function runEdit(word: string): Promise<string[]> {
 /** Waits for a leader and a standby, and returns the name of the leader's directory. */
 function findLeader(): Promise<string> {
   return vi.waitFor(async () => {
-    const { out } = await head.run('mesozoo status');
+    const { out } = await head.run('mesozoo status --servers');
     expect(out).toContain('standby');
     return /(master-\d)-\w+ leads/.exec(out)![1]!;
   }, PATIENT);
