@@ -42,7 +42,8 @@ test('a job that crashes its host is held at the fifth loss, and completes after
   expect(countStarts('neighbour')).toBe(LOSSES_UNTIL_APART + 1);
   expect(countStarts('crasher')).toBe(LOSSES_UNTIL_HELD);
 
-  const cause = 'is held, because it was lost with its host or its wrapper process 5 times';
+  const cause =
+    "is held, because it was lost with its host, its wrapper process or its host's memory 5 times";
   const status = await head.run('mesozoo status');
   const explanation = (await run(`mesozoo explain ${crasher}`)).replaceAll('\n', ' ');
   expect(status.code).toBe(0);
