@@ -85,7 +85,7 @@ x-nats: &nats
   command: [nats-server, --config, /etc/mesozoo/nats-cluster.conf]
   # Compose does not notice a change of a mounted file. This digest of infra/nats*.conf, which "npm test" checks, makes
   # an upgrade replace the containers.
-  labels: { mesozoo.config-digest: "c29084fb27da" }
+  labels: { mesozoo.config-digest: "63b7c04cc406" }
   cpu_shares: *control-plane-shares
   restart: unless-stopped
   logging: *logging
