@@ -8,8 +8,6 @@ import type { ProblemCode } from './problems.ts';
 export const REPORT_INTERVAL_MS = 10_000;
 export const FINDINGS_MAX = 16;
 export const FINDING_LENGTH_MAX = 400;
-/** Stands for the host that began the cluster, whose processes start before it has a name. */
-export const FIRST_HOST = '_first';
 /** The source that reports on a host's scheduled backups. */
 export const BACKUP_SOURCE = 'backups';
 

@@ -13,7 +13,6 @@ import {
   record,
   text,
 } from '../core/checks.ts';
-import { FIRST_HOST } from './host-report.ts';
 
 /** The upper limit is the last time that a Date can hold. */
 const milliseconds = numberIn(0, 8.64e15);
@@ -69,12 +68,3 @@ export const isServerReport = record({
   events: check<readonly ServerEvent[]>(Array.isArray),
 });
 export type ServerReport = Checked<typeof isServerReport>;
-
-/**
- * Returns a name that outlasts a restart, such as `master-1 on gpu-1`. Only the coords' names are
- * unique without their host.
- */
-export function formatServerName(process: string, host: string = FIRST_HOST): string {
-  const server = process.replace(/-[0-9a-f]{8}$/, '');
-  return host === FIRST_HOST || /^coord-\d+$/.test(server) ? server : `${server} on ${host}`;
-}

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { formatServerName, type ServerEvent } from './server-events.ts';
+import type { ServerEvent } from './server-events.ts';
+import { formatServerName } from './server-names.ts';
 import { buildTimeline } from './server-timeline.ts';
 
 const period = (

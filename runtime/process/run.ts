@@ -9,7 +9,7 @@ import { Host, type HostedPorts } from '#actors/core/host.ts';
 import type { Actor, Transport } from '#actors/ports/actor.ts';
 import { IdentityGuard } from '#actors/shared/identity-guard.ts';
 import { formatLocation } from '#protocol/cluster/duplicates.ts';
-import { formatServerName } from '#protocol/cluster/server-events.ts';
+import { formatServerName } from '#protocol/cluster/server-names.ts';
 import { MesozooError } from '#protocol/core/errors.ts';
 import { checkPayloadLimit } from '#protocol/nats/payload-sizes.ts';
 import { raiseAddressTimeout } from '../basics/address-timeout.ts';

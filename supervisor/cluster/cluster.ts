@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto';
 import type { SessionCredentials } from '#actors/client/contract.ts';
 import type { Subscription, Transport } from '#actors/ports/actor.ts';
 import type { HostFinding } from '#protocol/cluster/host-report.ts';
-import { formatServerName } from '#protocol/cluster/server-events.ts';
+import { formatServerName } from '#protocol/cluster/server-names.ts';
 import { DEFAULT_DNS_PORT } from '#protocol/services/catalog.ts';
 import { getPortShare } from '#runtime/agent/host/host-resources.ts';
 import { REQUEUE_TASKS_SIGNAL } from '#runtime/agent/host/shutdown-report.ts';

@@ -5,7 +5,8 @@
 import type { SessionCredentials } from '#actors/client/contract.ts';
 import { ClusterFilter } from '#actors/shared/cluster-filter.ts';
 import type { Login } from '#protocol/auth/logins.ts';
-import { BACKUP_SOURCE, FIRST_HOST } from '#protocol/cluster/host-report.ts';
+import { BACKUP_SOURCE } from '#protocol/cluster/host-report.ts';
+import { FIRST_HOST } from '#protocol/cluster/server-names.ts';
 import { createSubjects } from '#protocol/nats/subjects.ts';
 import { systemClock } from '#runtime/basics/clock.ts';
 import { silentLog } from '#runtime/basics/silent-log.ts';

@@ -6,7 +6,7 @@
  * on would leave a process that nobody stops, so the signal is checked before whatever starts one.
  */
 
-import { FIRST_HOST } from '#protocol/cluster/host-report.ts';
+import { FIRST_HOST } from '#protocol/cluster/server-names.ts';
 import { lockDataDirectory } from '#runtime/storage/directory-lock.ts';
 import type { BackupScheduler } from '../backup/schedule.ts';
 import type { ChildExit } from '../children/child.ts';

@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import type { ClusterState } from '#protocol/cluster/cluster-api.ts';
 import {
   BACKUP_SOURCE,
-  FIRST_HOST,
   type HostFinding,
   hostRemedies,
   REPORT_INTERVAL_MS,
 } from '#protocol/cluster/host-report.ts';
+import { FIRST_HOST } from '#protocol/cluster/server-names.ts';
 import { pack } from '#protocol/core/codec.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { SmallCluster, subjects } from '../testing/small-cluster.ts';

@@ -5,7 +5,6 @@
 import {
   BACKUP_SOURCE,
   FINDINGS_MAX,
-  FIRST_HOST,
   type HostFinding,
   type HostReport,
   hostRemedies,
@@ -13,6 +12,7 @@ import {
   REPORT_INTERVAL_MS,
 } from '#protocol/cluster/host-report.ts';
 import type { Problem, ProblemSources } from '#protocol/cluster/problems.ts';
+import { FIRST_HOST } from '#protocol/cluster/server-names.ts';
 import { isMap, unpackChecked } from '#protocol/core/checks.ts';
 import type { Subjects } from '#protocol/nats/subjects.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';

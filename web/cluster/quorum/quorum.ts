@@ -1,6 +1,6 @@
 /** The Quorum view: the state of the coords and the masters, and what has happened to them. */
 import type { VNode } from 'preact';
-import { formatServerName } from '../../../protocol/cluster/server-events.ts';
+import { formatServerName } from '../../../protocol/cluster/server-names.ts';
 import type { CoordView, QuorumView, ServerView } from '../../model/quorum-view.ts';
 import { type Content, html } from '../../ui/html.ts';
 import { session } from '../api/connection.ts';

@@ -4,11 +4,11 @@ import { getInboxPrefix, LOCAL_USER } from '../../../protocol/auth/owners.ts';
 import { quoteShellWordIfNeeded } from '../../../protocol/core/shell-quote.ts';
 import { formatRules, isWritableAsRules } from '../../../protocol/resources/constraint-rules.ts';
 import type { Constraint } from '../../../protocol/resources/constraints.ts';
-import type { SubmitInput } from '../../../protocol/tasks/task-request.ts';
+import type { NamedSubmitInput, SubmitInput } from '../../../protocol/tasks/task-request.ts';
 import type { Session } from '../../model/relay-protocol.ts';
 
 /** A request without its defaults. A client may write a constraint as text, but none is stored so. */
-export type ShownRequest = Omit<SubmitInput, 'constraints'> & {
+export type ShownRequest = Omit<NamedSubmitInput, 'constraints'> & {
   readonly constraints?: Constraint[] | undefined;
 };
 
