@@ -36,7 +36,8 @@ function apply(name: string, fields: object): Promise<string> {
   const healthcheck = { test: 'wget -qO- 127.0.0.1', interval: '2s' };
   const web = { image: IMAGE, stop_grace_period: '1s', healthcheck, ...fields };
   const directory = head.write(name, { 'compose.yaml': JSON.stringify({ services: { web } }) });
-  return head.shell(`mesozoo service apply ${directory}/compose.yaml 2>&1`);
+  // All have the same service and image, so one would count as another under a new name.
+  return head.shell(`mesozoo service apply --empty-volumes ${directory}/compose.yaml 2>&1`);
 }
 
 beforeAll(async () => {
@@ -52,9 +53,7 @@ beforeAll(async () => {
   await far.docker('push', IMAGE);
   const options = '--coords=1 --masters=1 --agent-remove-seconds=10 --no-example --no-link';
   await runNamed(head, 'head', `mesozoo up --detach ${options}`);
-  // The first invitation can time out on a busy machine.
-  const invite = () => head.mesozoo('host', 'invite', `--address=${HEAD_ADDRESS}`);
-  const invitation = await invite().catch(invite);
+  const invitation = await head.mesozoo('host', 'invite', `--address=${HEAD_ADDRESS}`);
   const [token] = invitation.match(/mz1\.[^\s']+/)!;
   await runNamed(far, 'far', `mesozoo join --no-link --data=.mesozoo ${token}`);
   await head.mesozoo('agent', 'drain', 'agent-1');
