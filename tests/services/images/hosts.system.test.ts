@@ -96,10 +96,11 @@ if (isLong)
   test("the application leaves a host at a drain's deadline, and one that is shut down", async () => {
     const { agentId } = (await getStatus('site-web')).instances[0]!;
     await head.request('cluster.drain', { agentId, withinSeconds: 1 });
-    await poll(() => fetchPage(far, 8081)).toBe('started\n');
+    // Each host has kept its container, so this is the second start there.
+    await poll(() => fetchPage(far, 8081)).toBe('started\nstarted\n');
     await head.request('cluster.undrain', { agentId });
     await far.mesozoo('down');
-    await poll(() => fetchPage(head, 8081)).toBe('started\n');
+    await poll(() => fetchPage(head, 8081)).toBe('started\nstarted\n');
     const { blockedBy } = await getStatus('store-web');
     expect(blockedBy?.kind).toBe('agent');
   });
