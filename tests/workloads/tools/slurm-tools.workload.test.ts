@@ -1,4 +1,5 @@
 /** Runs the commands of docs/integrations/dask.md on three hosts. */
+import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFailed, test } from 'vitest';
 import { ensurePythonTools } from '../../cluster/slurm/python-tools.ts';
@@ -8,12 +9,21 @@ import { createExampleHosts } from './example-hosts.ts';
 const { hosts, run, runSection } = createExampleHosts('slurm', 'dask.md');
 const pollOptions = { timeout: 90_000, interval: 1000 };
 
-/** Ray has no build for Python 3.15. */
-const pythons: Record<string, string> = { ray: 'python3.14' };
+/** Ray has no build for Python 3.15, and Parsl's dill cannot pickle its functions. */
+const needsOlderPython = (name: string) => name === 'ray' || name === 'parsl';
+/** A link may lie in root's home, which the hosts do not see. */
+const findOlderPython = () =>
+  execFileSync('python3.14', ['-c', 'import os, sys; print(os.path.realpath(sys.executable))'])
+    .toString()
+    .trim();
 const install = (name: string) =>
   name === 'dask'
     ? ensurePythonTools()
-    : ensureVirtualenv(name, join(import.meta.dirname, `${name}.txt`), pythons[name]);
+    : ensureVirtualenv(
+        name,
+        join(import.meta.dirname, `${name}.txt`),
+        needsOlderPython(name) ? findOlderPython() : undefined,
+      );
 
 beforeEach(async () => {
   // Ray asks cloud metadata addresses, so no tool starts on a host with a route out.

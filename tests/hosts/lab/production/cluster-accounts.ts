@@ -21,10 +21,14 @@ export function readOrdinaryAccount(tutorial: string): ClusterAccount {
   const [setup, shell] = section.matchAll(/^```sh\n(.*?)^```$/gms).map(([, block]) => block!);
   const [su, ...exports] = shell!.split('\n');
   const home = /--home (\S+)/.exec(setup!)![1]!;
+  // The lab's hosts have no systemd, so we create the file that `loginctl` would.
+  const withoutLoginctl = setup!.replace(
+    /^loginctl enable-linger (\S+)/m,
+    'install -D /dev/null /var/lib/systemd/linger/$1',
+  );
   return {
     home,
-    // The lab's hosts have no systemd.
-    prepare: (host) => host.runOk(`set -e\n${setup!.replace(/^loginctl .*/m, '')}`),
+    prepare: (host) => host.runOk(`set -e\n${withoutLoginctl}`),
     // The test runner finds leftover processes by this variable.
     wrap: (script) => `${su} -w TEST_RUN_ID -c ${quote([...exports, script].join('\n'))}`,
     collectLogs: (host) => host.run(`cp -r ${home}/{.mesozoo,.local/state/*}/logs/. /var/log`),
