@@ -57,7 +57,8 @@ async function installWithNpm(host: Host, directory: string): Promise<void> {
   else await run('cp', '-a', `${await installOnce(file)}/.`, host.path('/usr/local'));
   await run(host.path('/usr/local/bin/mesozoo'), '--version');
   const { stdout } = await run('node', '-p', 'process.execPath');
-  symlinkSync(stdout.trim(), host.path('/usr/local/bin/node'));
+  // A link would point to itself if that Node is in /usr/local, which each host has for itself.
+  copyFileSync(stdout.trim(), host.path('/usr/local/bin/node'));
 }
 
 async function stopLikeSystemd(host: Host): Promise<void> {

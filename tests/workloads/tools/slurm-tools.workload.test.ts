@@ -11,7 +11,7 @@ const pollOptions = { timeout: 90_000, interval: 1000 };
 
 /** Ray has no build for Python 3.15, and Parsl's dill cannot pickle its functions. */
 const needsOlderPython = (name: string) => name === 'ray' || name === 'parsl';
-/** A link may lie in root's home, which the hosts do not see. */
+/** A link may lie in /usr/local/bin, which the hosts do not share. */
 const findOlderPython = () =>
   execFileSync('python3.14', ['-c', 'import os, sys; print(os.path.realpath(sys.executable))'])
     .toString()

@@ -54,7 +54,9 @@ describe('a job without a login', { timeout: 300_000, concurrent: true }, () => 
     const script = `[ -z "$MESOZOO_RESTARTS" ] || exec echo again\n${curl} && sleep 600`;
     writeFileSync(lab.getPath('curl.sh'), script);
     const options = '--on gpu2 --cpus 0.1 --sandbox --user nobody --include curl.sh --export NONE';
-    expect(await lab.run(`mesozoo submit ${options} -- sh curl.sh`)).toMatch(/again$/);
+    const task = await lab.run(`mesozoo submit --detach ${options} -- sh curl.sh`);
+    await lab.run(`mesozoo wait ${task}`);
+    expect(await lab.run(`mesozoo logs ${task}`)).toMatch(/again$/);
   });
 });
 
