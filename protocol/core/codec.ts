@@ -11,7 +11,6 @@ import { findStrings, findUnknownExtension } from './msgpack-strings.ts';
 export type PayloadFormat = 'json' | 'msgpack';
 
 const packr = new Packr({ useRecords: false, moreTypes: false, int64AsType: 'number' });
-const textEncoder = new TextEncoder();
 const textDecoder = new TextDecoder('utf-8', { fatal: true });
 
 /** The result does not share a buffer with later calls, so callers may keep it. */
@@ -53,7 +52,7 @@ function toJson(value: unknown): string {
  * encoded as integers.
  */
 export function encode(value: unknown, format: PayloadFormat): Uint8Array {
-  return format === 'json' ? textEncoder.encode(toJson(value)) : packr.pack(toPortable(value));
+  return format === 'json' ? encodeRecord(value) : packr.pack(toPortable(value));
 }
 
 /**
@@ -61,7 +60,7 @@ export function encode(value: unknown, format: PayloadFormat): Uint8Array {
  * a master for twice as long when it changed 40,000 tasks.
  */
 export function encodeRecord(value: unknown): Uint8Array {
-  return Buffer.from(JSON.stringify(value));
+  return Buffer.from(toJson(value));
 }
 
 /**
@@ -143,9 +142,9 @@ function everyString(value: unknown, isValid: (text: string) => boolean): boolea
   if (typeof value === 'string') return isValid(value);
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return true;
   if (Array.isArray(value)) return value.every((item) => everyString(item, isValid));
-  return Object.entries(value).every(
-    ([name, field]) => isValid(name) && everyString(field, isValid),
-  );
+  for (const name in value)
+    if (!isValid(name) || !everyString(value[name as keyof object], isValid)) return false;
+  return true;
 }
 
 /** A byte order mark is part of the data, so the decoder keeps it. */

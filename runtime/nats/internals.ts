@@ -228,6 +228,10 @@ export async function connectWithSocketTransport(options: SocketOptions): Promis
   });
   const connection = await NatsConnectionImpl.connect({ ...options, ignoreClusterUpdates: true });
   const { protocol } = connection as NatsConnectionImpl;
+  // The package would allocate a buffer for the first line of each message. These share a pool.
+  const send = protocol.sendCommand.bind(protocol);
+  protocol.sendCommand = (line, ...payloads) =>
+    send(typeof line === 'string' ? Buffer.from(line) : line, ...payloads);
   if (options.ignoreClusterUpdates) return connection;
   protocol.options.ignoreClusterUpdates = false;
   const update = protocol.servers.update.bind(protocol.servers);

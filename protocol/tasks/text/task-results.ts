@@ -23,6 +23,7 @@ export function toTaskResult({
     reportAltered: attempt?.reportAltered,
     result: attempt?.result,
     error: attempt?.error,
-    ...(isTooLarge ? { omitted: ['labels'] } : { labels }),
+    labels: isTooLarge ? undefined : labels,
+    omitted: isTooLarge ? ['labels'] : undefined,
   };
 }

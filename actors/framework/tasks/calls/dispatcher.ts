@@ -190,6 +190,9 @@ export class CallDispatcher implements CallRunner {
       stagedAtMs: atMs,
       worker: worker.attemptId,
       sequence: worker.lastSequence + 1,
+      startedAtMs: undefined,
+      endedAtMs: undefined,
+      result: undefined,
     };
     this.add(worker, task);
     metrics.count('calls');

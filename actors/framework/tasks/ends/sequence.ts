@@ -36,7 +36,8 @@ export class EndSequence {
 
   /** Records that the task has just ended. The end gets its number with the next batch of writes. */
   add(task: Task): void {
-    task.ends = [...(task.ends ?? []), {}];
+    const end = { term: undefined, previous: undefined, number: undefined };
+    task.ends = task.ends === undefined ? [end] : [...task.ends, end];
   }
 
   /** Call once `tasks` are in the store. `archived` has the last archived number of each owner. */
@@ -82,6 +83,7 @@ export class EndSequence {
       end.number = this.last + 1;
       this.index(task, end.number);
     }
+    if (ends.length <= limits.endsPerTask) return;
     this.forget(ends.slice(0, -limits.endsPerTask));
     task.ends = ends.slice(-limits.endsPerTask);
   }

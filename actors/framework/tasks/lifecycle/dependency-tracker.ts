@@ -40,6 +40,7 @@ export class DependencyTracker {
   track(task: Task, details: TransitionDetails): void {
     this.release(task);
     const { dependsOn: list, dependsOnAny: isAny = false } = task.request;
+    if (list.length === 0) return void this.deps.lifecycle.unblock(task, details);
     const conditions = resolveConditions(this.deps.taskStore, task.request);
     const { verdict, open, never } = evaluateAll(conditions, isAny);
     if (verdict === 'never') this.fail(task, never[0]!.describeFailure());

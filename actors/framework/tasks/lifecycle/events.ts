@@ -42,8 +42,8 @@ export class TaskEventPublisher {
     const { trace } = getSubmittedTask(task);
     this.deps.afterCommit(() => {
       // The end has got its number with its write.
-      const sent = end ? { ...event, position: this.formatPosition(end.number!) } : event;
-      this.deps.ports.transport.publish(subject, encode(sent, 'json'), trace && { trace });
+      if (end) event.position = this.formatPosition(end.number!);
+      this.deps.ports.transport.publish(subject, encode(event, 'json'), trace && { trace });
     });
   }
 
@@ -62,8 +62,11 @@ function buildTaskEvent(
   task: Task,
   details: TransitionDetails,
   attemptId: string | undefined,
-): TaskEvent {
+): TaskEvent & { position: string | undefined } {
   const { healthy, ready, revocable } = (attemptId && task.attempt) || {};
+  const result = task.chart.isFinal ? toTaskResult(task) : undefined;
+  const { trace } = getSubmittedTask(task);
+  // V8 builds and serializes an object much faster without spreads.
   return {
     taskId: task.id,
     number: task.order,
@@ -82,8 +85,16 @@ function buildTaskEvent(
     killedAfterSeconds: details.killedAfterSeconds,
     memoryKill: details.memoryKill,
     used: task.chart.isFinal ? task.attempt?.used : undefined,
-    ...(task.chart.isFinal && toTaskResult(task)),
-    ...getSubmittedTask(task).trace,
+    report: result?.report,
+    reportTruncated: result?.reportTruncated,
+    reportAltered: result?.reportAltered,
+    result: result?.result,
+    error: result?.error,
+    labels: result?.labels,
+    omitted: result?.omitted,
+    traceparent: trace?.traceparent,
+    tracestate: trace?.tracestate,
+    position: undefined,
   };
 }
 

@@ -135,20 +135,12 @@ export class MetricsCollector {
     if (task.attempts === 0 && !finished)
       return void this.recordOutcome(task, { neverStarted: 1, failed }, atMs);
     const { startedAtMs, endedAtMs } = task.attempt ?? {};
-    const hasRun = startedAtMs !== undefined && endedAtMs !== undefined;
-    this.recordOutcome(
-      task,
-      {
-        ended: 1,
-        finished,
-        failed,
-        ...(hasRun && {
-          runSeconds: Math.max(0, endedAtMs - startedAtMs) / 1000,
-          sinceSubmissionSeconds: Math.max(0, endedAtMs - task.submittedAtMs) / 1000,
-        }),
-      },
-      atMs,
-    );
+    if (startedAtMs === undefined || endedAtMs === undefined)
+      return void this.recordOutcome(task, { ended: 1, finished, failed }, atMs);
+    const runSeconds = Math.max(0, endedAtMs - startedAtMs) / 1000;
+    const sinceSubmissionSeconds = Math.max(0, endedAtMs - task.submittedAtMs) / 1000;
+    const outcomes = { ended: 1, finished, failed, runSeconds, sinceSubmissionSeconds };
+    this.recordOutcome(task, outcomes, atMs);
   }
 
   report(): TaskMetrics {

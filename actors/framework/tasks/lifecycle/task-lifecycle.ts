@@ -464,7 +464,7 @@ export class TaskLifecycle implements TaskTransitions {
       atMs: details.atMs,
       reason: details.reason,
       message: details.message,
-      ...(details.memoryKill !== undefined && { memoryKill: details.memoryKill }),
+      memoryKill: details.memoryKill,
       attemptId,
     });
     task.reason = details.reason;

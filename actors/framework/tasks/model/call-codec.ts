@@ -1,6 +1,7 @@
 /**
  * Encodes the records of many calls together, for a segment in the tree or a block in the history
  * (docs/design/calls.md#segments). They are lines of JSON, compressed and encrypted as a whole.
+ * A call's input, which is JSON already and so has no tab, follows its row after one.
  */
 
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
@@ -13,6 +14,7 @@ import type { TaskRequest } from '#protocol/tasks/task-request.ts';
 import type { TraceContext } from '#protocol/tasks/trace-context.ts';
 import { buildCallRequest, type Call } from './calls.ts';
 import { shareDependencies } from './shared-dependencies.ts';
+import { fromShortState, type ShortState, toShortState } from './short-state.ts';
 import { restoreTask, type TaskStateNode, toStateNode } from './task-codec.ts';
 
 /** What never changes in a call. */
@@ -35,16 +37,23 @@ export interface CallRow {
   readonly origin?: CallOrigin | undefined;
 }
 
+interface StoredRow extends Omit<CallRow, 'state'> {
+  readonly state: TaskStateNode | ShortState;
+}
+
 export interface DecodedCalls {
   readonly templates: readonly TaskRequest[];
   readonly rows: readonly CallRow[];
-  /** The length of each row's line. */
+  /** The length of each row, as `addRow` has returned it. */
   readonly lengths: readonly number[];
   /** The numbers of calls that have moved to the history. */
   readonly removed: readonly number[];
 }
 
 const TEMPLATE_PREFIX = '{"template":';
+const REMOVAL_PREFIX = '{"removed":';
+/** Lengths stand for what calls cost in memory and time, so a short state counts as a long one. */
+const SHORT_STATE_SAVING = 400;
 const COMPRESSION = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 const templateLines = new WeakMap<TaskRequest, string>();
 /** By line, so that the calls of all segments share them again. */
@@ -60,7 +69,13 @@ export class CallEncoder {
   addRow(task: Call, isFull: boolean): number {
     const before = this.length;
     const origin = isFull ? this.toOrigin(task) : undefined;
-    this.addLine(JSON.stringify({ number: task.order, state: toStateNode(task), origin }));
+    const node = toStateNode(task);
+    const short = toShortState(node);
+    const row: StoredRow = { number: task.order, state: short ?? node, origin };
+    const json = JSON.stringify(row);
+    const { input } = task.call;
+    this.addLine(isFull && input !== undefined ? `${json}\t${input}` : json);
+    if (short !== undefined) this.length += SHORT_STATE_SAVING;
     return this.length - before;
   }
 
@@ -78,7 +93,7 @@ export class CallEncoder {
   }
 
   private toOrigin({ id, owner, submittedAtMs, request, call, trace }: Call): CallOrigin {
-    const { template, input } = call;
+    const { template } = call;
     if (!this.templates.has(template)) {
       this.templates.set(template, this.templates.size);
       this.addLine(templateLines.getOrInsertComputed(template, () => JSON.stringify({ template })));
@@ -86,7 +101,7 @@ export class CallEncoder {
     const { idempotencyKey, throttle } = request;
     const throttleKey = throttle === template.throttle ? undefined : throttle?.key;
     const index = this.templates.get(template)!;
-    return { id, owner, submittedAtMs, template: index, input, idempotencyKey, throttleKey, trace };
+    return { id, owner, submittedAtMs, template: index, idempotencyKey, throttleKey, trace };
   }
 }
 
@@ -119,7 +134,7 @@ export class CallRows {
   }
 
   restore(index: number): Call {
-    this.calls[index] ??= restoreCall(this, JSON.parse(this.lines[index]!));
+    this.calls[index] ??= restoreCall(this, decodeRow(this.lines[index]!).row);
     return this.calls[index];
   }
 
@@ -136,18 +151,31 @@ export function decodeCalls(data: Uint8Array, seal: Seal): DecodedCalls {
   const lengths: number[] = [];
   let removed: number[] = [];
   for (const line of decodeLines(data, seal)) {
-    if (line.startsWith(TEMPLATE_PREFIX)) {
-      templates.push(decodeTemplate(line));
-      continue;
-    }
-    const decoded: CallRow | { removed: number[] } = JSON.parse(line);
-    if ('removed' in decoded) removed = removed.concat(decoded.removed);
+    if (line.startsWith(TEMPLATE_PREFIX)) templates.push(decodeTemplate(line));
+    else if (line.startsWith(REMOVAL_PREFIX)) removed = removed.concat(JSON.parse(line).removed);
     else {
-      rows.push(decoded);
-      lengths.push(line.length);
+      const { row, length } = decodeRow(line);
+      rows.push(row);
+      lengths.push(length);
     }
   }
   return { templates, rows, lengths, removed };
+}
+
+function decodeRow(line: string): { readonly row: CallRow; readonly length: number } {
+  const [json, input] = line.split('\t');
+  const { number, state, origin }: StoredRow = JSON.parse(json!);
+  const isLong = 'chart' in state;
+  if (input !== undefined) Object.assign(origin!, { input: copy(input) });
+  return {
+    row: { number, state: isLong ? state : fromShortState(state), origin },
+    length: line.length + (isLong ? 0 : SHORT_STATE_SAVING),
+  };
+}
+
+/** A part of a string would keep the whole segment in memory. */
+function copy(part: string): string {
+  return Buffer.from(part).toString();
 }
 
 function decodeTemplate(line: string): TaskRequest {
@@ -155,8 +183,7 @@ function decodeTemplate(line: string): TaskRequest {
   if (known !== undefined) return known;
   const { template } = JSON.parse(line);
   shareDependencies(template);
-  // A part of a string would keep the whole segment in memory.
-  decodedTemplates.set(Buffer.from(line).toString(), template);
+  decodedTemplates.set(copy(line), template);
   return template;
 }
 

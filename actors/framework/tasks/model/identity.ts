@@ -73,7 +73,8 @@ export function buildAttemptId(
   number: number,
 ): AttemptId {
   const time = Math.floor(task.submittedAtMs).toString(36).padStart(TIME_DIGITS, '0');
-  return `${task.id}.${time}${task.order.toString(36)}.${number}` as AttemptId;
+  // Unlike a template, `join` gives a flat string, without which JSON.stringify takes its slow path.
+  return [task.id, time + task.order.toString(36), number].join('.') as AttemptId;
 }
 
 /** Builds the id of one rank of a gang's attempt. */

@@ -135,9 +135,10 @@ export function buildInitialState(node: TaskNode, { retry }: TaskRequest): TaskS
 
 export function toStateNode(task: Task): TaskStateNode {
   const { value, context } = task.chart;
+  const { attemptsLeft, killRequested, held } = context;
   return {
     state: task.chart.state,
-    chart: { value, ...context },
+    chart: { value, attemptsLeft, killRequested, held },
     attempts: task.attempts,
     needsOwnCpus: task.needsOwnCpus,
     failedOn: task.failedOn,

@@ -23,6 +23,21 @@ test('the calls of one request share a segment, however large it is', () => {
   expect(listSegments(cluster)).toHaveLength(1);
 });
 
+test.each([[null], ['a\tb\nc\u2028"\\'], [{ '\t': ['é😀'] }]])(
+  'the input %j is whole after a failover, and so is its result',
+  (input) => {
+    const cluster = new CallCluster();
+    cluster.addWorker();
+    const ids = [...submitMany(cluster, 1, {}, input), cluster.call({ input, held: true })];
+    cluster.run(100);
+    const before = ids.map((id) => cluster.get(id));
+    cluster.changeLeader();
+    expect(ids.map((id) => cluster.get(id))).toEqual(before);
+    expect(before.map(({ request }) => request.input)).toEqual([input, input]);
+    expect(before[0]!.attempt!.result).toEqual(input);
+  },
+);
+
 test('many changes of a call that waits leave few segments, and every call whole', () => {
   const cluster = new CallCluster();
   cluster.addWorker();

@@ -100,6 +100,18 @@ export class CallSubmitter {
         attempts: 0,
         history: [],
         pins: 0,
+        // V8 gives all calls one shape, and one allocation, if they have their usual fields at once.
+        attempt: undefined,
+        ends: undefined,
+        endedAtMs: undefined,
+        reason: undefined,
+        message: undefined,
+        exitCode: undefined,
+        signal: undefined,
+        killedAfterSeconds: undefined,
+        memoryKill: undefined,
+        heldBy: undefined,
+        givenUp: undefined,
       };
       lifecycle.admit(task, { atMs });
       return task;
