@@ -80,8 +80,10 @@ export const RELEASE_PARTS = {
   services: { system: ['tests/services/'] },
   'stored-data': {
     system: ['tests/operations/releases/'],
-    workload: ['tests/hosts/lab/releases.', 'tests/operations/upgrade/older.'],
+    workload: ['tests/operations/upgrade/older.'],
   },
+  'stopped-hosts': { workload: ['tests/hosts/lab/releases/stopped.'] },
+  'killed-hosts': { workload: ['tests/hosts/lab/releases/killed.'] },
   upgrades: {
     system: ['tests/operations/upgrade/'],
     workload: [

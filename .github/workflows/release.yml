@@ -26,6 +26,8 @@ jobs:
           - images
           - services
           - stored-data
+          - stopped-hosts
+          - killed-hosts
           - upgrades
           - operations
           - production

@@ -21,6 +21,7 @@ import {
   ensureStackPackages,
   findPython,
   findPython310,
+  findPython314,
   hasPip,
 } from '../support/python.ts';
 import { ensureHadoopJars, OLDER_HADOOP } from '../workloads/hadoop/jars.ts';
@@ -446,6 +447,10 @@ const table = {
     suites: ['tests/cluster/slurm/tools.', 'tests/workloads/tools/slurm-tools.'],
     explainMissing: explainMissingPython,
     download: ['Snakemake and dask-jobqueue from PyPI', ensurePythonTools],
+  },
+  'Parsl and Ray': {
+    suites: ['tests/workloads/tools/slurm-tools.'],
+    explainMissing: () => (findPython314() ? undefined : 'install Python 3.14, as python3.14'),
   },
   submitit: {
     suites: ['tests/cluster/slurm/jobs.'],

@@ -80,6 +80,12 @@ export function findPython310(): string | undefined {
   );
 }
 
+/** Returns its real path: a link may lie in /usr/local/bin, which a test's hosts do not share. */
+export function findPython314(): string | undefined {
+  const code = 'import os, sys; print(os.path.realpath(sys.executable), end="")';
+  return spawnSync('python3.14', ['-c', code], { encoding: 'utf8' }).stdout || undefined;
+}
+
 /** Returns the real path of Python 3.15 or later with the venv module. */
 export function findPython(): string | undefined {
   const check = `import ensurepip, os, sys

@@ -14,11 +14,11 @@ runs:
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
-    - name: Install Python 3.15, and 3.10 with a compiler for pymesos
+    - name: Install Python 3.15, 3.14 for Parsl and Ray, and 3.10 with a compiler for pymesos
       shell: bash
       run: |
         apt-get install -y --no-install-recommends gcc libc6-dev
-        for version in 3.10 3.15; do
+        for version in 3.10 3.14 3.15; do
           micromamba create --yes --prefix /opt/python-$version --channel conda-forge python=$version
           ln -s /opt/python-$version/bin/python$version /usr/local/bin/
         done

@@ -31,6 +31,22 @@ class ClusterTest(unittest.IsolatedAsyncioTestCase):
         self.assertEqual([end["exitCode"] for end in ends], [3, 3])
         self.assertEqual(await self.cluster.output(second), "ä\n".encode() * 50000 + b"\xff")
 
+    async def test_a_nats_account_that_imports_only_tasks_can_submit(self) -> None:
+        request = self.cluster.request
+        asked = []
+
+        async def only_tasks(name: str, *args: Any, **options: Any) -> Any:
+            asked.append(name)
+            if not name.startswith("task."):
+                raise mesozoo.MesozooError("UNAVAILABLE", "no responders")
+            return await request(name, *args, **options)
+
+        with mock.patch.object(self.cluster, "request", only_tasks):
+            task = await self.cluster.submit(name="imported", command="true", here=True)
+        self.assertIn("task.account", asked)
+        [end] = await self.cluster.wait(task)
+        self.assertEqual(end["state"], "TASK_FINISHED")
+
     async def test_output_with_a_gap_raises(self) -> None:
         task = await self.cluster.submit(name="gap", command="true")
         await self.cluster.wait(task)

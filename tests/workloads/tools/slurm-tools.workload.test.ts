@@ -1,9 +1,8 @@
 /** Runs the commands of docs/integrations/dask.md on three hosts. */
-import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFailed, test } from 'vitest';
 import { ensurePythonTools } from '../../cluster/slurm/python-tools.ts';
-import { ensureVirtualenv } from '../../support/python.ts';
+import { ensureVirtualenv, findPython314 } from '../../support/python.ts';
 import { createExampleHosts } from './example-hosts.ts';
 
 const { hosts, run, runSection } = createExampleHosts('slurm', 'dask.md');
@@ -11,18 +10,13 @@ const pollOptions = { timeout: 90_000, interval: 1000 };
 
 /** Ray has no build for Python 3.15, and Parsl's dill cannot pickle its functions. */
 const needsOlderPython = (name: string) => name === 'ray' || name === 'parsl';
-/** A link may lie in /usr/local/bin, which the hosts do not share. */
-const findOlderPython = () =>
-  execFileSync('python3.14', ['-c', 'import os, sys; print(os.path.realpath(sys.executable))'])
-    .toString()
-    .trim();
 const install = (name: string) =>
   name === 'dask'
     ? ensurePythonTools()
     : ensureVirtualenv(
         name,
         join(import.meta.dirname, `${name}.txt`),
-        needsOlderPython(name) ? findOlderPython() : undefined,
+        needsOlderPython(name) ? findPython314() : undefined,
       );
 
 beforeEach(async () => {

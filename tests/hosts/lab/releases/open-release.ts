@@ -6,7 +6,7 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test, vi } from 'vitest';
+import { expect, type TestContext, test, vi } from 'vitest';
 import {
   buildEarlierRelease,
   EARLIER_RELEASES,
@@ -22,10 +22,12 @@ import {
 } from '#tests/operations/releases/contents.ts';
 import { takeListing } from '#tests/operations/releases/listing.ts';
 import { packCheckout } from '#tests/operations/upgrade/release.ts';
-import type { LabHost } from './host.ts';
-import { Lab } from './lab.ts';
-import { installOnce } from './packages.ts';
-import { quote, runOk } from './shell.ts';
+import type { LabHost } from '../host.ts';
+import { Lab } from '../lab.ts';
+import { installOnce } from '../packages.ts';
+import { quote, runOk } from '../shell.ts';
+
+type End = 'stopped' | 'killed';
 
 const PATIENT = { timeout: 300_000, interval: 2000 };
 const BACKUP = '/mnt/backup --passphrase-file /mnt/passphrase';
@@ -37,52 +39,57 @@ const runOn =
   (script) =>
     host.runOk(`set -e\n${script}`);
 
-const cases = EARLIER_RELEASES.flatMap((release) =>
-  ['stopped', 'killed'].map((end) => ({ release, end })),
-);
+/** Defines a test for each earlier release, whose hosts have ended in this way. */
+export function testReleases(end: End): void {
+  test.for(EARLIER_RELEASES)(
+    `%s: three ${end} hosts open whole, and so does their backup`,
+    { timeout: 1_800_000 },
+    (release, context) => openRelease(release, end, context),
+  );
+}
 
-test.for(cases)(
-  '$release: three $end hosts open whole, and so does their backup',
-  { timeout: 1_800_000 },
-  async ({ release, end }, { onTestFinished }) => {
-    const { packageFile } = await buildEarlierRelease(release);
-    const lab = await Lab.open({ packageFile, cpusPerHost: 4 });
-    onTestFinished(async ({ task }) => {
-      if (task.result?.state === 'fail') {
-        const directory = mkdtempSync(join(tmpdir(), 'mesozoo-releases-'));
-        await lab.saveLogs(directory);
-        console.error(`the hosts' logs are in ${directory}`);
-      }
-      await lab.close();
-    }, PATIENT.timeout);
+async function openRelease(
+  release: EarlierRelease,
+  end: End,
+  { onTestFinished }: TestContext,
+): Promise<void> {
+  const { packageFile } = await buildEarlierRelease(release);
+  const lab = await Lab.open({ packageFile, cpusPerHost: 4 });
+  onTestFinished(async ({ task }) => {
+    if (task.result?.state === 'fail') {
+      const directory = mkdtempSync(join(tmpdir(), 'mesozoo-releases-'));
+      await lab.saveLogs(directory);
+      console.error(`the hosts' logs are in ${directory}`);
+    }
+    await lab.close();
+  }, PATIENT.timeout);
 
-    const hosts = await startThreeHosts(lab, release);
-    const run = runOn(hosts[0]!);
-    const contents = [{ release, clusterVersion: release, hasLogins: true }];
-    await createContents(run, contents[0]!);
-    await waitForServices(run);
-    const saved = { contents, listing: await takeListing(run, contents) };
-    await run(`echo only for this test >/mnt/passphrase; mesozoo backup save ${BACKUP}`);
+  const hosts = await startThreeHosts(lab, release);
+  const run = runOn(hosts[0]!);
+  const contents = [{ release, clusterVersion: release, hasLogins: true }];
+  await createContents(run, contents[0]!);
+  await waitForServices(run);
+  const saved = { contents, listing: await takeListing(run, contents) };
+  await run(`echo only for this test >/mnt/passphrase; mesozoo backup save ${BACKUP}`);
 
-    if (end === 'killed') await startBusyTasks(hosts.map(runOn), hosts.length);
-    const busy = end === 'killed' && { busyTasks: await listBusyTasks(run) };
-    if (end === 'stopped') for (const host of hosts) await host.runOk('mesozoo down');
-    await Promise.all(hosts.map((host) => host.cutPower()));
+  if (end === 'killed') await startBusyTasks(hosts.map(runOn), hosts.length);
+  const busy = end === 'killed' && { busyTasks: await listBusyTasks(run) };
+  if (end === 'stopped') for (const host of hosts) await host.runOk('mesozoo down');
+  await Promise.all(hosts.map((host) => host.cutPower()));
 
-    const openedAtMs = Date.now();
-    for (const host of hosts) await install(host);
-    // The units are still those that the earlier release has written.
-    for (const host of hosts) await host.boot();
-    await waitForAgents(run, hosts.length);
-    await checkCluster({ run, openedAtMs, isRestored: false }, { ...saved, ...busy });
-    await vi.waitFor(() => run('mesozoo status'), PATIENT);
-    await Promise.all(hosts.map((host) => host.cutPower()));
+  const openedAtMs = Date.now();
+  for (const host of hosts) await install(host);
+  // The units are still those that the earlier release has written.
+  for (const host of hosts) await host.boot();
+  await waitForAgents(run, hosts.length);
+  await checkCluster({ run, openedAtMs, isRestored: false }, { ...saved, ...busy });
+  await vi.waitFor(() => run('mesozoo status'), PATIENT);
+  await Promise.all(hosts.map((host) => host.cutPower()));
 
-    const spare = runOn(await lab.addHost('spare', { prefix }));
-    await spare(`mesozoo backup restore ${BACKUP}; mesozoo up --at-boot --no-example`);
-    await checkCluster({ run: spare, openedAtMs, isRestored: true }, saved);
-  },
-);
+  const spare = runOn(await lab.addHost('spare', { prefix }));
+  await spare(`mesozoo backup restore ${BACKUP}; mesozoo up --at-boot --no-example`);
+  await checkCluster({ run: spare, openedAtMs, isRestored: true }, saved);
+}
 
 /** Each host has a coord, a master, and a setting that `agent ls` shows. */
 async function startThreeHosts(lab: Lab, release: EarlierRelease): Promise<LabHost[]> {

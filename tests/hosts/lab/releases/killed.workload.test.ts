@@ -1,0 +1,3 @@
+import { testReleases } from './open-release.ts';
+
+testReleases('killed');
