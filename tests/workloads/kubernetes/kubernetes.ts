@@ -9,6 +9,8 @@ import { type ApiServer, guide, openControlPlane } from './control-plane.ts';
 import type { Fixture } from './fixture.ts';
 
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
+const CACHE_METRICS =
+  /^apiserver_(terminated_watchers|watch_cache_initializations)_total.*configmaps.*$/gm;
 const patiently = { timeout: 120_000, interval: 200 };
 
 /** kubectl and the controller manager use the server that has the cache if `isFirstCached`. */
@@ -139,6 +141,9 @@ async function checkFaults(
       .sort((a, b) => Number(a.resourceVersion) - Number(b.resourceVersion))
       .map(({ name }) => name);
     expect(new Set(acknowledged.flat()).difference(new Set(stored))).toEqual(new Set());
-    await expect.poll(() => watched[index], patiently).toEqual(stored);
+    // The cache ends a watch that is too slow for it, and all of them if it must list again.
+    const causes = (await server.send('GET', '/metrics')).body.match(CACHE_METRICS);
+    const message = `the watch of server ${index}, with ${causes}`;
+    await expect.poll(() => watched[index], { ...patiently, message }).toEqual(stored);
   }
 }
