@@ -23,7 +23,8 @@ const DETECTED = [
 /** By the start of a command. */
 const RULES: Readonly<Record<string, Rule>> = {
   'role ls': { ignore: () => ['guaranteed', 'allocated', 'tasks', 'waiting'] },
-  'agent ls': { ignore: () => ['available', 'attempts', ...DETECTED] },
+  // `lending` is an estimate from what the running tasks use at the moment.
+  'agent ls': { ignore: () => ['available', 'attempts', 'lending', ...DETECTED] },
   'status webhook': { ignore: () => ['failure'] },
   'cron ls': { ignore: () => ['nextAtMs'] },
   'ps --all': { key: ['taskId'], ignore: ignoreTaskFields },
