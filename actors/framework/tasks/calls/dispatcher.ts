@@ -190,6 +190,7 @@ export class CallDispatcher implements CallRunner {
       stagedAtMs: atMs,
       worker: worker.attemptId,
       sequence: worker.lastSequence + 1,
+      // With these from the start, the result does not change the object's shape in V8.
       startedAtMs: undefined,
       endedAtMs: undefined,
       result: undefined,

@@ -52,7 +52,7 @@ export interface DecodedCalls {
 
 const TEMPLATE_PREFIX = '{"template":';
 const REMOVAL_PREFIX = '{"removed":';
-/** Lengths stand for what calls cost in memory and time, so a short state counts as a long one. */
+/** Lengths stand for what calls cost in memory, so a short state also counts most of what it saves. */
 const SHORT_STATE_SAVING = 400;
 const COMPRESSION = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 const templateLines = new WeakMap<TaskRequest, string>();

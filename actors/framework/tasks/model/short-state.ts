@@ -32,7 +32,8 @@ type Finished = [
 
 /**
  * Returns undefined unless `fromShortState` restores the state exactly. Counting the fields of each
- * object keeps that true when a release adds one.
+ * object keeps that true when a release adds one: each count is that of the fields which
+ * `fromShortState` sets at that stage.
  */
 export function toShortState(node: TaskStateNode): ShortState | undefined {
   const { chart, attempts, attempt, history, ends, endedAtMs } = node;

@@ -1,4 +1,6 @@
+import { zstdDecompressSync } from 'node:zlib';
 import { expect, test } from 'vitest';
+import { Seal } from '#actors/shared/auth/seal.ts';
 import { encode } from '#protocol/core/codec.ts';
 import { treePaths } from '#protocol/znodes/paths.ts';
 import { CallCluster } from '../calls/testing/call-cluster.ts';
@@ -21,6 +23,21 @@ test('the calls of one request share a segment, however large it is', () => {
   cluster.addWorker();
   submitMany(cluster, 300, { held: true }, 'x'.repeat(1000));
   expect(listSegments(cluster)).toHaveLength(1);
+});
+
+test('a call that finishes in its first attempt has only short rows', () => {
+  const cluster = new CallCluster();
+  cluster.addWorker({ concurrency: 1 });
+  submitMany(cluster, 2, {});
+  cluster.run(100);
+  const seal = new Seal('system:secret');
+  const lengths = listSegments(cluster)
+    .map((path) => seal.unsealBytes(Buffer.from(cluster.coord.nodes.get(path)!.data))!)
+    .flatMap((compressed) => zstdDecompressSync(compressed).toString().split('\n'))
+    .filter((line) => line.startsWith('{"number":'))
+    .map((line) => JSON.parse(line.split('\t')[0]!).state.length);
+  // Queued, launched and finished. A long state is an object, and has no length.
+  expect(new Set(lengths)).toEqual(new Set([2, 8, 15]));
 });
 
 test.each([[null], ['a\tb\nc\u2028"\\'], [{ '\t': ['é😀'] }]])(
