@@ -1,7 +1,7 @@
 /** The worker's program, with the test in the place of its agent. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -42,9 +42,12 @@ function startWorker(files: Record<string, string>, functions = ['a.ts']) {
   });
   /** Sends one order, and returns the results when the worker has exited. */
   const run = async (calls: Partial<Assignment>[]) => {
-    const path = join(sandbox, WORKER_SOCKET);
-    await vi.waitUntil(() => existsSync(path), PATIENCE);
-    const socket = connect(path);
+    // The socket's file exists before the worker listens, so only a connection shows that it does.
+    const socket = await vi.waitFor(async () => {
+      const attempt = connect(join(sandbox, WORKER_SOCKET));
+      await once(attempt, 'connect');
+      return attempt;
+    }, PATIENCE);
     const assignments = calls.map((fields, index) => createAssignment(index + 1, fields));
     socket.write(encodeFrame(createOrder({ assignments })));
     const reader = new WorkerFrameReader();
