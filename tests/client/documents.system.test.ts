@@ -90,12 +90,14 @@ test("the webhook's Retry-After delays the next attempt", async () => {
 
 test('an order is approved by a person, or expires after a day', async () => {
   expect(await put('/orders/unknown/approval')).toMatchObject([404, {}]);
-  for (const id of ['early', 'late']) await put(`/orders/${id}`);
-  expect(await put('/orders/early/approval')).toEqual([200, { isTaken: true }]);
-  await client.result(await client.getRun('order', 'early'));
-  await skipTime(client, await client.getRun('order', 'late'), { seconds: 86_400 });
-  expect(await put('/orders/late/approval')).toEqual([409, { isTaken: false }]);
-  expect(['early', 'late'].flatMap(listReceived).map(({ type }) => type)).toEqual([
+  // An earlier file may have left runs of its own workflow `order` on this cluster.
+  const [early, late] = ['documents-early', 'documents-late'];
+  for (const id of [early, late]) expect(await put(`/orders/${id}`)).toMatchObject([202, {}]);
+  expect(await put(`/orders/${early}/approval`)).toEqual([200, { isTaken: true }]);
+  await client.result(await client.getRun('order', early));
+  await skipTime(client, await client.getRun('order', late), { seconds: 86_400 });
+  expect(await put(`/orders/${late}/approval`)).toEqual([409, { isTaken: false }]);
+  expect([early, late].flatMap(listReceived).map(({ type }) => type)).toEqual([
     'approved',
     'expired',
   ]);
