@@ -212,7 +212,7 @@ export type SaveCallback = (failure?: StorageFailure) => void;
 /**
  * Named files in one directory (names have no slash). Reads are synchronous and meant for startup,
  * recovery and small ranges. Writes are applied in call order; `saved` is called asynchronously
- * when the data is durable (after `fdatasync`). After a crash any suffix of the unsaved data may be
+ * when the data is durable. After a crash any suffix of the unsaved data may be
  * missing or torn. After a failure every further write fails with the same error: a failed sync is
  * never retried.
  */

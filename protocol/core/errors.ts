@@ -304,7 +304,7 @@ export const errorCatalogue = {
   },
   DISK_FAILED: {
     definite: false,
-    meaning: 'a write or fdatasync failed, and the process has stopped; check the disk',
+    meaning: 'a write or a sync failed, and the process has stopped; check the disk',
   },
   LOG_DAMAGED: { definite: false, meaning: 'a synced log record is corrupt or missing' },
   STATE_DIVERGED: {

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -9,6 +9,8 @@ import { openFileStorage } from './files.ts';
 const disk = vi.hoisted(() => ({
   calls: [] as string[],
   writeError: undefined as string | undefined,
+  /** Fails a write whose bytes have reached the page cache. */
+  syncError: undefined as string | undefined,
   takenBytesMax: undefined as number | undefined,
 }));
 vi.mock('node:fs', async (original) => {
@@ -23,9 +25,14 @@ vi.mock('node:fs', async (original) => {
   };
   const write = (where: string, descriptor: number, pieces: Uint8Array[], at: number) => {
     if (disk.writeError !== undefined) throw failure(disk.writeError);
-    disk.calls.push(`write${where}`);
+    const info = actual.readFileSync(`/proc/self/fdinfo/${descriptor}`, 'utf8');
+    const isSynced =
+      Number.parseInt(/^flags:\s+(\d+)/m.exec(info)![1]!, 8) & actual.constants.O_DSYNC;
+    disk.calls.push(`${isSynced ? 'synced-' : ''}write${where}`);
     const taken = disk.takenBytesMax ? [pieces[0]!.subarray(0, disk.takenBytesMax)] : pieces;
-    return actual.writevSync(descriptor, taken, at);
+    const bytesWritten = actual.writevSync(descriptor, taken, at);
+    if (disk.syncError !== undefined) throw failure(disk.syncError);
+    return bytesWritten;
   };
   type Write = [number, Uint8Array[], number];
   const writeLater = async (...args: Write) => ({ bytesWritten: write('-in-pool', ...args) });
@@ -47,6 +54,7 @@ beforeEach(() => {
   Object.assign(disk, {
     calls: [],
     writeError: undefined,
+    syncError: undefined,
     takenBytesMax: undefined,
   });
 });
@@ -62,6 +70,7 @@ describe('writes', () => {
     const done = (ask: (saved: SaveCallback) => void) =>
       new Promise<string | undefined>((resolve) => ask((failure) => resolve(failure?.code)));
     return {
+      path,
       storage,
       done,
       write: (at: number, ...pieces: Uint8Array[]) =>
@@ -76,7 +85,9 @@ describe('writes', () => {
     await write(4, Buffer.alloc(5000, 1), Buffer.alloc(LARGE - 5004));
     await write(5004, Buffer.alloc(100, 2));
     await write(5104, Buffer.alloc(LARGE, 3), Buffer.alloc(LARGE - 5104));
-    expect(disk.calls.join(' ')).toBe('write-in-pool sync '.repeat(4).trim());
+    expect(disk.calls.join(' ')).toBe(
+      `synced-write-in-pool sync${' synced-write-in-pool'.repeat(3)}`,
+    );
     const parts = [
       Buffer.from('head'),
       Buffer.alloc(5000, 1),
@@ -84,6 +95,14 @@ describe('writes', () => {
       Buffer.alloc(LARGE, 3),
     ];
     expect(content().equals(Buffer.concat(parts, 2 * LARGE))).toBe(true);
+  });
+
+  it('also sync what an earlier process has left in the file', async () => {
+    const { path, write } = directory();
+    writeFileSync(join(path, 'log'), 'head');
+    await write(4, Buffer.from('one'));
+    await write(7, Buffer.from('two'));
+    expect(disk.calls).toEqual(['synced-write-in-pool', 'sync', 'synced-write-in-pool']);
   });
 
   it('continue after a short write', async () => {
@@ -161,6 +180,32 @@ describe('writes', () => {
       ]);
     },
   );
+
+  it('stop all others if only their sync has failed', async () => {
+    const { storage, done, write } = directory();
+    await write(0, Buffer.from('head'));
+    disk.syncError = 'EIO';
+    expect(await write(4, Buffer.from('one'))).toBe('DISK_FAILED');
+    Object.assign(disk, { calls: [], syncError: undefined });
+    expect(await write(7, Buffer.from('two'))).toBe('DISK_FAILED');
+    expect(await done((saved) => storage.append('other', [Buffer.alloc(1)], saved))).toBe(
+      'DISK_FAILED',
+    );
+    expect(disk.calls).toEqual([]);
+  });
+
+  it('are repeated in the same place if only their sync has failed', async () => {
+    const { storage, done, content } = directory(async () => {
+      disk.syncError = undefined;
+    });
+    const append = (text: string) =>
+      done((saved) => storage.append('log', [Buffer.from(text)], saved));
+    await append('head ');
+    Object.assign(disk, { calls: [], syncError: 'EIO' });
+    expect(await append('tail')).toBeUndefined();
+    expect(disk.calls).toEqual(['synced-write-in-pool', 'synced-write-in-pool']);
+    expect(content().toString()).toBe('head tail');
+  });
 
   it('of an atomic file use the thread pool and are synced at the end', async () => {
     const { storage, done, content } = directory();

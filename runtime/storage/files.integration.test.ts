@@ -201,7 +201,7 @@ describe('files', () => {
     await storage.close();
   });
 
-  it('reports a sync that fails once as DISK_FAILED, and nothing is written after it', async () => {
+  it('reports a failed sync of a file that it opens as DISK_FAILED, and nothing is written after it', async () => {
     const bytes = new Uint8Array(1);
     const directory = temporaryDirectory();
     const storage = openFileStorage(directory);
@@ -213,10 +213,10 @@ describe('files', () => {
           resolve();
         });
       });
-    await append('log');
+    writeFileSync(join(directory, 'log'), bytes);
     disk.syncFails = true;
     for (const name of ['log', 'log', 'other']) await append(name);
-    expect(codes).toEqual([undefined, 'DISK_FAILED', 'DISK_FAILED', 'DISK_FAILED']);
+    expect(codes).toEqual(['DISK_FAILED', 'DISK_FAILED', 'DISK_FAILED']);
     expect(storage.list()).toEqual([{ name: 'log', bytes: 2 }]);
     await storage.close();
   });

@@ -1,8 +1,8 @@
 /**
  * Implements the Storage port over a directory.
  *
- * Operations run one at a time, in call order. Consecutive appends to one file share one write and
- * one `fdatasync` (group commit). Creations, renames and removals are made durable by syncing the
+ * Operations run one at a time, in call order. Consecutive appends to one file share one synced
+ * write (group commit). Creations, renames and removals are made durable by syncing the
  * directory, which consecutive replacements of different files share too.
  *
  * Writes and syncs run in the thread pool, so that a stalled disk does not stop the process
@@ -334,18 +334,20 @@ class FileStorage implements Storage {
 
   private async writeAndSync(operation: Write): Promise<void> {
     const openFiles = this.openFiles.get(operation.name);
-    const file =
-      openFiles ?? (await this.withSpace(() => OpenFile.open(this.path(operation.name))));
+    const openSynced = () => OpenFile.open(this.path(operation.name), { syncsWrites: true });
+    const file = openFiles ?? (await this.withSpace(openSynced));
     if (openFiles === undefined) {
       await this.closeOldest();
       this.openFiles.set(operation.name, file);
     }
     await this.withSpace(() => file.write(operation));
+    if (openFiles !== undefined) return;
+    // A write syncs only its own bytes, and an earlier process may have died before it synced its.
     await syncData(file.descriptor);
-    if (openFiles === undefined && file.isCreated) await this.syncDirectory();
+    if (file.isCreated) await this.syncDirectory();
   }
 
-  /** Not for the sync of an append: after a failed one, the kernel may have dropped the data. */
+  /** Not for a sync alone: after a failed one, the kernel may have dropped the data. */
   private async withSpace<Result>(write: () => Promise<Result>): Promise<Result> {
     for (;;) {
       try {

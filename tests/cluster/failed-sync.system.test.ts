@@ -1,5 +1,5 @@
 /**
- * A coord exits immediately when `fdatasync` fails, and reports the cause. The cluster keeps
+ * A coord exits immediately when a sync fails, and reports the cause. The cluster keeps
  * serving and loses nothing.
  */
 import { existsSync, writeFileSync } from 'node:fs';
@@ -21,7 +21,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-describe('a coord whose fdatasync fails once', () => {
+describe('a coord whose sync fails once', () => {
   it.each([
     ['leads', true],
     ['follows', false],

@@ -1,7 +1,8 @@
 /**
  * Fault injection, preloaded into a coord with `node --import`. When the file "fail-next-sync"
- * appears in the data directory, the next `fdatasync` fails once with EIO, as on a disk that has
- * lost a write. Any later write by the process is recorded in the file "written-after-failure".
+ * appears in the data directory, the next write fails with EIO although its bytes have reached the
+ * page cache, as when its sync fails. Any later write by the process is recorded in the file
+ * "written-after-failure".
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -11,30 +12,29 @@ const dataIndex = process.argv.indexOf('--data');
 if (dataIndex >= 0 && process.argv.some((word) => word.endsWith('coord/main.ts'))) {
   const directory = process.argv[dataIndex + 1];
   const triggerFile = join(directory, 'fail-next-sync');
-  const { existsSync, rmSync, appendFileSync } = fs;
+  const { existsSync, rmSync, appendFileSync, writev } = fs;
   let hasFailed = false;
-  const recordCalls = (name) => {
+  const recordCalls = (name, call = fs[name]) => {
     const original = fs[name];
-    const wrapped = (...args) => {
+    fs[name] = (...args) => {
       if (hasFailed) appendFileSync(join(directory, 'written-after-failure'), `${name}\n`);
-      return original(...args);
+      return call(...args);
     };
     // `util.promisify` relies on these symbols.
-    for (const symbol of Object.getOwnPropertySymbols(original)) wrapped[symbol] = original[symbol];
-    return wrapped;
+    for (const symbol of Object.getOwnPropertySymbols(original))
+      fs[name][symbol] = original[symbol];
   };
-  for (const name of ['writev', 'fsync', 'rename', 'unlink']) fs[name] = recordCalls(name);
+  for (const name of ['fdatasync', 'fsync', 'rename', 'unlink']) recordCalls(name);
   const injectFailure = () => {
     if (hasFailed || !existsSync(triggerFile)) return undefined;
     rmSync(triggerFile);
     hasFailed = true;
-    return Object.assign(new Error('EIO: i/o error, fdatasync'), { code: 'EIO' });
+    return Object.assign(new Error('EIO: i/o error, write'), { code: 'EIO' });
   };
-  const sync = recordCalls('fdatasync');
-  fs.fdatasync = (descriptor, done) => {
-    const error = injectFailure();
-    if (error === undefined) sync(descriptor, done);
-    else setImmediate(() => done(error));
-  };
+  recordCalls('writev', (descriptor, pieces, at, done) =>
+    writev(descriptor, pieces, at, (error, ...written) =>
+      done(error ?? injectFailure(), ...written),
+    ),
+  );
   syncBuiltinESMExports();
 }
