@@ -33,7 +33,11 @@ it.each([
   await run(`${endAgent}; sync -f disk; ${BREAK_DISK}`);
   expect(await run('mesozoo down --data disk/data')).toContain('stopped');
   await fail('kill -0 $(cat pid-saves) || kill -0 $(cat pid-ignores)');
-  await run(`until umount disk; do sleep 0.5; done; e2fsck -p image; ${MOUNT} && ${UP}`);
+  await run('until umount disk; do sleep 0.5; done');
+  // A mount namespace that another test has created meanwhile keeps the broken file system mounted,
+  // and `mount` would share it for the same file.
+  await run('cp image copy && mv copy image');
+  await run(`e2fsck -p image; ${MOUNT} && ${UP}`);
   await run('mesozoo wait 1 2');
   expect(await run('sort ledger')).toBe('ignores\nsaved\nsaves\n');
 });
