@@ -31,6 +31,11 @@ export const benchmarks: readonly Benchmark[] = [
     measures: 'a failover on fast and slow disks, and a mass expiry, beside ZooKeeper',
   },
   {
+    name: 'sessions',
+    file: 'coord/sessions/main.ts',
+    measures: 'the most sessions that a quorum holds, beside ZooKeeper',
+  },
+  {
     name: 'timeline',
     file: 'coord/timeline/main.ts',
     measures: 'writes per second through failures, as a chart',

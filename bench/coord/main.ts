@@ -59,8 +59,7 @@ if (!wellFormed) {
   process.exit(2);
 }
 
-if (chosen.some((name) => loads[name].client === 'java'))
-  await requirePrerequisites("ZooKeeper's clients");
+if (chosen.some((name) => loads[name].client === 'java')) await requirePrerequisites('Maven');
 
 const given = servers && useExternalServers(servers);
 const ours = given?.name ?? 'ours';

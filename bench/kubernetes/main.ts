@@ -11,6 +11,7 @@ import { killPrograms, startAdapter, startEtcd } from '#tests/workloads/kubernet
 import { Histogram } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
 import { type Figure, printFigures } from '../report.ts';
+import { ensureNewestEtcd } from './etcd.ts';
 
 const options = readOptions({
   rounds: { type: 'string', default: '3' },
@@ -51,7 +52,8 @@ async function measure(clients: readonly EtcdClient[], writers: number, duration
   return { rate, median: latencies.percentile(0.5), p99: latencies.percentile(0.99) };
 }
 
-await requirePrerequisites('Kubernetes adapter', 'etcd');
+await requirePrerequisites('Kubernetes adapter', 'Go');
+const etcd = await ensureNewestEtcd();
 const cluster = await startCluster({ masters: 1, agents: 0 });
 const clients: Record<'ours' | 'etcd', EtcdClient[]> = { ours: [], etcd: [] };
 try {
@@ -61,7 +63,7 @@ try {
     clients.ours.push(connectEtcd(`unix:${join(directory, socket)}`));
   }
   // etcd's first endpoint is its leader, which is the fastest.
-  for (const address of await startEtcd(directory, 3)) {
+  for (const address of await startEtcd(directory, 3, etcd)) {
     const client = connectEtcd(address);
     const { leader, header } = await client.call('Maintenance.Status', {});
     clients.etcd[leader === header.member_id ? 'unshift' : 'push'](client);

@@ -372,6 +372,7 @@ const table = {
     explainMissing: () => explainMissingGo() ?? explainMissingProgram('nomad'),
     download: ['Nomad from conda-forge', () => ensureCondaProgram('nomad')],
   },
+  Go: { suites: [], explainMissing: explainMissingGo },
   Traefik: {
     suites: ['bench/peers.', 'tests/services/discovery/'],
     explainMissing: () => explainMissingProgram('traefik'),

@@ -1,6 +1,6 @@
 /**
- * Runs Debian's ZooKeeper as a three-server ensemble on loopback, with default settings (including
- * `forceSync`).
+ * Runs the newest ZooKeeper as a three-server ensemble on loopback, with default settings (including
+ * `forceSync`). Its class path has no logger, so it logs nothing.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,14 +9,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { requirePrerequisites } from '#tests/prerequisites/install.ts';
 import { reservePort } from '#tests/support/nats-server.ts';
-import { ZOOKEEPER_JAR } from '../load/java-client.ts';
+import { ensureNewestZooKeeper } from '#tests/zookeeper/support/maven.ts';
 import { type Contender, ZOOKEEPER } from './contender.ts';
 import { waitForLeader } from './four-letter-words.ts';
 
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain';
 
 export async function startZookeeper(env: Record<string, string> = {}): Promise<Contender> {
-  await requirePrerequisites("ZooKeeper's clients");
+  await requirePrerequisites('Maven');
+  const classPath = await ensureNewestZooKeeper();
   const directory = mkdtempSync(join(tmpdir(), 'bench-zookeeper-'));
   const members = [];
   for (const id of [1, 2, 3])
@@ -36,9 +37,13 @@ export async function startZookeeper(env: Record<string, string> = {}): Promise<
     const settings = ['tickTime=2000', 'initLimit=10', 'syncLimit=5', 'admin.enableServer=false'];
     settings.push(`dataDir=${home}`, `clientPort=${client}`, 'clientPortAddress=127.0.0.1');
     writeFileSync(join(home, 'zoo.cfg'), `${[...settings, ...ensemble].join('\n')}\n`);
-    writeFileSync(join(home, 'log4j.properties'), 'log4j.rootLogger=OFF\n');
   }
-  const processes = members.map(({ id }) => startServer(join(directory, String(id)), env));
+  const startServer = (id: number) =>
+    spawn('java', ['-cp', classPath, MAIN, join(directory, String(id), 'zoo.cfg')], {
+      env: { ...process.env, ...env },
+      stdio: 'ignore',
+    });
+  const processes = members.map(({ id }) => startServer(id));
   const servers = members.map(({ client }) => ({ host: '127.0.0.1', port: client }));
   const stop = async () => {
     await Promise.all(processes.map(end));
@@ -58,17 +63,10 @@ export async function startZookeeper(env: Record<string, string> = {}): Promise<
     leader: () => waitForLeader(servers),
     signal: (server, signal) => void processes[server]?.kill(signal),
     restart: (server) => {
-      processes[server] = startServer(join(directory, String(server + 1)), env);
+      processes[server] = startServer(server + 1);
     },
     stop,
   };
-}
-
-function startServer(home: string, env: Record<string, string>): ChildProcess {
-  return spawn('java', ['-cp', `${home}:${ZOOKEEPER_JAR}`, MAIN, join(home, 'zoo.cfg')], {
-    env: { ...process.env, ...env },
-    stdio: 'ignore',
-  });
 }
 
 async function end(child: ChildProcess): Promise<void> {

@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- coord-faults` kills the leader of three coords and of three ZooKeeper servers,
  * on this host's disk and with syncs of 0.7 s, and lets many sessions expire at once. Both ensembles
- * run throughout, and are measured in turn. It needs gcc and Debian's ZooKeeper.
+ * run throughout, and are measured in turn. It needs gcc and Maven.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

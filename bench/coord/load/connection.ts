@@ -7,6 +7,7 @@ import {
   connectFrame,
   errorOf,
   FrameCutter,
+  pingFrame,
   type Template,
   writeNumber,
   XID_AT,
@@ -23,7 +24,8 @@ export interface Server {
 /** `nowMs` is monotonic time. `error` is the ZooKeeper error code, or 0 for success. */
 export type Replied = (nowMs: number, latencyMs: number, error: number) => void;
 
-const SESSION_TIMEOUT_MS = 30_000;
+export const SESSION_TIMEOUT_MS = 30_000;
+const PING = pingFrame();
 
 /** Rejects if the server refuses or closes the connection, or the handshake times out. */
 export function openConnection(
@@ -64,6 +66,7 @@ export class LoadConnection {
   private awaitedXid = 1;
   private replied: Replied = () => undefined;
   private more: (() => Template) | undefined;
+  private isPaced = false;
   private drained: (() => void) | undefined;
   /** The error that broke the connection, or undefined while it is usable. */
   broken: Error | undefined;
@@ -88,11 +91,22 @@ export class LoadConnection {
    * Keeps `outstanding` requests in flight until `stop`. Throws if requests are already in flight.
    */
   start(outstanding: number, next: () => Template, replied: Replied): void {
+    this.startPaced(outstanding, next, replied);
+    this.isPaced = false;
+    this.send(outstanding);
+  }
+
+  /** Like `start`, but only the caller calls `send`, and keeps to `outstandingMax`. */
+  startPaced(outstandingMax: number, next: () => Template, replied: Replied): void {
     if (this.outstanding > 0) throw new Error('the connection is busy');
-    this.sentAt = new Float64Array(outstanding);
+    this.sentAt = new Float64Array(outstandingMax);
     this.replied = replied;
     this.more = next;
-    this.send(outstanding);
+    this.isPaced = true;
+  }
+
+  ping(): void {
+    if (this.broken === undefined) this.socket.write(PING);
   }
 
   /** Stops sending. Resolves when all replies have arrived or the connection breaks. */
@@ -153,12 +167,12 @@ export class LoadConnection {
       this.lastReplyBytes = end - start;
       this.replied(now, now - sentAt, errorOf(bytes, start));
     });
-    if (answered > 0 && this.broken === undefined) this.send(answered);
+    if (answered > 0 && !this.isPaced) this.send(answered);
     if (this.outstanding === 0) this.settle();
   }
 
   /** Sends `count` requests, with a single socket write if batching is on. */
-  private send(count: number): void {
+  send(count: number): void {
     if (this.more === undefined || this.broken !== undefined) return;
     const templates: Template[] = [];
     let size = 0;

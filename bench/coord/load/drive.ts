@@ -4,6 +4,7 @@ import { openConnection, type Server } from './connection.ts';
 import { driveJavaClient } from './java-client.ts';
 import type { Load } from './loads.ts';
 import { driveNodeClient } from './node-client.ts';
+import { sendAtRate } from './paced.ts';
 import { type DriveOptions, type LoadResult, record } from './recorder.ts';
 import { createZnodes, generateRequests } from './requests.ts';
 
@@ -21,8 +22,13 @@ export async function drive(
       openConnection(servers[index % servers.length]!),
     ),
   );
+  let pacer: NodeJS.Timeout | undefined;
   try {
     const result = await record(options, (replied) => {
+      if (load.perSecond !== undefined) {
+        pacer = sendAtRate(connections, load, load.perSecond, replied);
+        return;
+      }
       for (const [index, connection] of connections.entries()) {
         connection.isBatching = load.client === 'batched';
         connection.start(load.outstanding, generateRequests(load, index), replied);
@@ -32,6 +38,7 @@ export async function drive(
     for (const { broken } of connections) if (broken !== undefined) throw broken;
     return result;
   } finally {
+    clearInterval(pacer);
     for (const connection of connections) connection.close();
   }
 }

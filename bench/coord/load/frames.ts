@@ -3,12 +3,21 @@
  * each send, so that the load generator's cost does not dominate the measurement.
  */
 
-const operation = { create: 1, delete: 2, get: 4, set: 5, getChildren: 8, multi: 14 } as const;
+const operation = {
+  create: 1,
+  delete: 2,
+  get: 4,
+  set: 5,
+  getChildren: 8,
+  ping: 11,
+  multi: 14,
+} as const;
 /** The xid follows the length prefix. */
 export const XID_AT = 4;
 const BODY_AT = 12;
 const REPLY_HEADER_BYTES = 16;
 const PASSWORD_BYTES = 16;
+const PING_XID = -2;
 
 /** A prebuilt request. The xid, and the number in the path if it has one, are set for each send. */
 export interface Template {
@@ -23,6 +32,16 @@ export function connectFrame(timeoutMs: number): Buffer {
   frame.writeInt32BE(timeoutMs, 16);
   frame.writeInt32BE(PASSWORD_BYTES, 28);
   return frame;
+}
+
+export function pingFrame(): Buffer {
+  const frame = request(operation.ping);
+  frame.writeInt32BE(PING_XID, XID_AT);
+  return frame;
+}
+
+export function isSet({ bytes }: Template): boolean {
+  return bytes.readInt32BE(BODY_AT - 4) === operation.set;
 }
 
 export function getTemplate(path: string): Template {

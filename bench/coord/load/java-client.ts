@@ -3,15 +3,14 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { ensureNewestZooKeeper } from '#tests/zookeeper/support/maven.ts';
 import { cpuTimeMs } from '../../load/cpu-time.ts';
 import type { Server } from './connection.ts';
 import type { Load } from './loads.ts';
 import type { DriveOptions, LoadResult } from './recorder.ts';
 import { formatParentPath } from './requests.ts';
 
-export const ZOOKEEPER_JAR = '/usr/share/java/zookeeper.jar';
-
-/** Needs a JDK and Debian's libzookeeper-java. Rejects if the program ends without a result. */
+/** Needs a JDK and Maven. Rejects if the program ends without a result. */
 export async function driveJavaClient(
   servers: readonly Server[],
   load: Load,
@@ -21,9 +20,10 @@ export async function driveJavaClient(
   const addresses = servers.map(({ host, port }) => `${host}:${port}`).join(',');
   const numbers = [paths, valueBytes, connections, outstanding, seconds].map(String);
   const source = join(import.meta.dirname, 'JavaLoad.java');
+  const classPath = await ensureNewestZooKeeper();
   const child = spawn(
     'java',
-    ['-cp', ZOOKEEPER_JAR, source, addresses, formatParentPath(load), operation, ...numbers],
+    ['-cp', classPath, source, addresses, formatParentPath(load), operation, ...numbers],
     { stdio: ['pipe', 'pipe', 'pipe'] },
   );
   await once(child, 'spawn');

@@ -14,6 +14,11 @@ export interface Load {
   readonly connections: number;
   /** Requests that each connection keeps in flight. */
   readonly outstanding: number;
+  /**
+   * If set, this many requests are sent whether or not earlier ones are answered, `outstanding` is
+   * ignored, and the latencies are those of the writes.
+   */
+  readonly perSecond?: number;
   readonly valueBytes: number;
   /** Number of existing znodes, from which each request picks one at random. */
   readonly paths: number;
@@ -40,6 +45,12 @@ export const loads = {
   set: { ...random, operation: 'set', title: 'set' },
   get: { ...random, operation: 'get', title: 'get' },
   mixed: { ...random, operation: 'mixed', title: '90 % get, 10 % set' },
+  steady: {
+    ...random,
+    perSecond: 10_000,
+    operation: 'mixed',
+    title: 'steady 90 % get, 10 % set; times of the sets',
+  },
   'hot-set': { ...hot, operation: 'set', title: 'set, 64 hot paths' },
   'hot-get': { ...hot, operation: 'get', title: 'get, 64 hot paths' },
   'unbatched-set': { ...unbatched, operation: 'set', title: 'set, a write per request' },

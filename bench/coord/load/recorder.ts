@@ -2,9 +2,11 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Histogram } from '../../load/histogram.ts';
-import type { Replied } from './connection.ts';
 
 const WARM_UP_MS = 1000;
+
+/** A reply without a latency counts only for the rate. `error` is 0 for success. */
+export type RecordReply = (nowMs: number, latencyMs: number | undefined, error: number) => void;
 
 export interface Tally {
   readonly perSecond: number;
@@ -30,7 +32,7 @@ export interface DriveOptions {
 /** Measures a load generator in this process. `start` starts it, and the caller stops it. */
 export async function record(
   { seconds, readServerCpuMs }: DriveOptions,
-  start: (replied: Replied) => void,
+  start: (replied: RecordReply) => void,
 ): Promise<LoadResult> {
   const recorder = new Recorder(performance.now() + WARM_UP_MS, seconds);
   start((nowMs, latencyMs, error) => recorder.record(nowMs, latencyMs, error));
@@ -56,7 +58,7 @@ export class Recorder {
   }
 
   /** Ignores replies outside the measurement window. */
-  record(nowMs: number, latencyMs: number, error: number): void {
+  record(nowMs: number, latencyMs: number | undefined, error: number): void {
     const second = Math.floor((nowMs - this.startMs) / 1000);
     const before = this.seconds[second];
     if (before === undefined) return;
@@ -65,7 +67,7 @@ export class Recorder {
       return;
     }
     this.seconds[second] = before + 1;
-    this.latencies.add(latencyMs);
+    if (latencyMs !== undefined) this.latencies.add(latencyMs);
   }
 
   summarize(): Tally {

@@ -11,6 +11,7 @@ import { promisify } from 'node:util';
 import { DataDirectory } from '#supervisor/config/data-directory.ts';
 import { requirePrerequisites } from '#tests/prerequisites/install.ts';
 import { reservePortOffset } from '#tests/support/nats-server.ts';
+import { ensureNewestZooKeeper } from '#tests/zookeeper/support/maven.ts';
 import { startZooKeeper } from '#tests/zookeeper/support/zookeeper-server.ts';
 import { readOptions } from '../../options.ts';
 import { printFigures } from '../../report.ts';
@@ -37,7 +38,8 @@ const START_TIMEOUT_SECONDS = 300;
 const SETTLE_MS = 10_000;
 const MESOZOO = resolve(import.meta.dirname, '../../../cli/mesozoo');
 
-await requirePrerequisites("ZooKeeper's clients");
+await requirePrerequisites('Maven');
+const classPath = await ensureNewestZooKeeper();
 const root = mkdtempSync(join(tmpdir(), 'bench-import-'));
 const [source, work] = [join(root, 'source'), join(root, 'work')];
 const portOffset = await reservePortOffset(1, [4222, 5050]);
@@ -52,7 +54,7 @@ const up = () =>
     ),
   );
 const startPeer = (dataDir: string) =>
-  startZooKeeper('plain', { dataDir, port: server.port, jvmFlags: [] });
+  startZooKeeper('plain', { classPath, dataDir, port: server.port, jvmFlags: [] });
 const secondsSince = (startMs: number) => (performance.now() - startMs) / 1000;
 const readMiB = (...pids: number[]) => residentBytes(pids) / 2 ** 20;
 

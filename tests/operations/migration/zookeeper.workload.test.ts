@@ -5,7 +5,7 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { unpackSample } from '#supervisor/migration/testing/samples.ts';
 import { ZooKeeperClient } from '../../cluster/zookeeper-client.ts';
 import { reservePort } from '../../support/nats-server.ts';
-import { ensureJars } from '../../zookeeper/support/maven.ts';
+import { ensureNewestZooKeeper } from '../../zookeeper/support/maven.ts';
 import {
   profileSettings,
   type ServerOptions,
@@ -30,12 +30,7 @@ const host = '127.0.0.1';
 describe.each(['3.8', '3.10'])('ZooKeeper %s', (version) => {
   let classPath = ZOOKEEPER_JAR;
   beforeAll(async () => {
-    if (version === '3.10')
-      classPath = await ensureJars(
-        'org.apache.zookeeper:zookeeper:3.10.0',
-        'io.dropwizard.metrics:metrics-core:4.1.12.1',
-        'org.xerial.snappy:snappy-java:1.1.10.5',
-      );
+    if (version === '3.10') classPath = await ensureNewestZooKeeper();
   });
 
   async function start(options: ServerOptions) {

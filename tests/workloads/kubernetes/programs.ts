@@ -76,7 +76,11 @@ export const startAdapter = (options: AdapterOptions) =>
   spawnAdapter(options).waitUntil((output) => output.includes('Serving'));
 
 /** Starts etcd with its default settings, and resolves with the members' client addresses. */
-export async function startEtcd(directory: string, size: number): Promise<string[]> {
+export async function startEtcd(
+  directory: string,
+  size: number,
+  program = 'etcd',
+): Promise<string[]> {
   const reserveUrl = async () => `http://127.0.0.1:${await reservePort()}`;
   const members: { name: string; client: string; peer: string }[] = [];
   while (members.length < size)
@@ -89,7 +93,7 @@ export async function startEtcd(directory: string, size: number): Promise<string
   const start = ({ name, client, peer }: (typeof members)[number]) =>
     new Program([
       ...[
-        'etcd',
+        program,
         '--name',
         name,
         '--data-dir',
