@@ -5,62 +5,23 @@
 import assert from 'node:assert/strict';
 import { byAgent, isFinal, subscribe, taskInfo } from '#runtime/framework.ts';
 import { waitFor } from '../scale/measured-cluster.ts';
-import type { ClientCost, Clients, Interface, Libraries } from './clients.ts';
+import {
+  assertFinished,
+  assertListed,
+  type Call,
+  command,
+  javascript,
+  NAME,
+  nats,
+  python,
+  requests,
+  type Scenario,
+  slurm,
+  web,
+} from './case.ts';
 import { forEachPipelined, type Unit } from './floors.ts';
 import type { Inputs } from './inputs.ts';
-
-export interface Case {
-  readonly via: Interface;
-  readonly name: string;
-  /** The floor of one item. A case whose unit is not `row` or `nothing` changes the cluster. */
-  readonly unit: Unit;
-  readonly run: (clients: Clients) => Promise<ClientCost>;
-}
-
-export interface Scenario {
-  /** The usual number of items. */
-  readonly size: number;
-  /** If set, no case needs an earlier one, unless it only reads. */
-  readonly isIndependent?: true;
-  readonly cases: readonly Case[];
-}
-
-const script =
-  (via: Interface, language: 'shell' | 'python') =>
-  (name: string, unit: Unit, text: string, draw?: (inputs: Inputs) => unknown): Case => ({
-    via,
-    name,
-    unit,
-    run: (clients) => clients[language](text, draw?.(clients.inputs)),
-  });
-const command = script('command', 'shell');
-const slurm = script('slurm', 'shell');
-const python = script('python', 'python');
-
-type Call = (libraries: Libraries, inputs: Inputs) => Promise<unknown>;
-const library =
-  (via: Interface) =>
-  (name: string, unit: Unit, call: Call): Case => ({
-    via,
-    name,
-    unit,
-    run: (clients) => clients.call((libraries) => call(libraries, clients.inputs)),
-  });
-const nats = library('nats');
-const javascript = library('javascript');
-
-/** One request for each item. */
-const requests = (endpoint: string, draw: (name: string, inputs: Inputs) => object) =>
-  nats(endpoint, 'write', ({ ask }, inputs) =>
-    forEachPipelined(inputs.names, (name) => ask(endpoint, draw(name, inputs))),
-  );
-
-const web = (route: string, text = /[a-z]-\d+/): Case => ({
-  via: 'web',
-  name: route,
-  unit: 'nothing',
-  run: (clients) => clients.browse(route, text),
-});
+import { projectScenarios } from './project-cases.ts';
 
 const job = (name: string, unit: Unit, graph?: 'chain' | 'sparse' | 'stages') =>
   command(name, unit, 'mesozoo submit -f input.json | rows .', (inputs) =>
@@ -68,16 +29,6 @@ const job = (name: string, unit: Unit, graph?: 'chain' | 'sparse' | 'stages') =>
   );
 
 const drawTasks = (inputs: Inputs) => inputs.names.map((name) => inputs.drawTask(name));
-
-function assertFinished(ends: readonly { state: string }[], { names }: Inputs): void {
-  assert.equal(ends.filter(({ state }) => state === 'TASK_FINISHED').length, names.length);
-}
-
-async function assertListed(items: AsyncIterable<unknown>, { names }: Inputs): Promise<void> {
-  let count = 0;
-  for await (const _ of items) if (++count === names.length) return;
-  assert.fail(`only ${count} items are listed`);
-}
 
 const runFramework: Call = async ({ url }, inputs) => {
   const framework = await subscribe({ nats: url, info: { name: 'bench' } });
@@ -103,8 +54,6 @@ const runFramework: Call = async ({ url }, inputs) => {
   });
   assertFinished([...ends.values()], inputs);
 };
-
-const NAME = '[a-z]-[0-9]';
 
 export const scenarios: Readonly<Record<string, Scenario>> = {
   run: {
@@ -154,7 +103,7 @@ assert [end["state"] for end in ends] == n * ["TASK_FINISHED"]`,
       ),
     ],
   },
-  calls: {
+  commands: {
     size: 3,
     isIndependent: true,
     cases: [
@@ -338,4 +287,5 @@ assert [end["state"] for end in ends] == n * ["TASK_FINISHED"]`,
       }),
     ],
   },
+  ...projectScenarios,
 };

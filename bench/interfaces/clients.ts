@@ -30,6 +30,7 @@ export interface Libraries {
   /** Sends JSON to `mz.ENDPOINT` with a plain NATS client. Rejects if the reply is an error. */
   ask(endpoint: string, request: object): Promise<Record<string, unknown>>;
   readonly url: string;
+  readonly directory: string;
   readonly client: Client;
   readonly session: CoordSession;
   readonly recipes: Recipes;
@@ -44,8 +45,9 @@ export interface ClientsOptions {
 
 export class Clients {
   readonly inputs: Inputs;
+  /** The working directory of the scripts. */
+  readonly directory: string;
   private readonly options: ClientsOptions;
-  private readonly directory: string;
 
   constructor(options: ClientsOptions) {
     this.options = options;
@@ -107,7 +109,8 @@ export class Clients {
       collectGarbage();
       resetPeaks([process.pid]);
       const before = process.cpuUsage();
-      await run({ ask, url, client, session, recipes: createRecipes(ports, session) });
+      const recipes = createRecipes(ports, session);
+      await run({ ask, url, directory: this.directory, client, session, recipes });
       const { user, system } = process.cpuUsage(before);
       return { cpuMs: (user + system) / 1000, peakMib: readPeakMib([process.pid]) };
     } finally {

@@ -3,12 +3,13 @@
  * through a nats-server of its own to a handler that only parses it and, for a write, syncs it.
  */
 import { spawn } from 'node:child_process';
-import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
+import { closeSync, fdatasyncSync, mkdtempSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, type Msg, type NatsConnection } from 'nats';
 import { ensureNatsServer } from '#supervisor/nats/nats-server.ts';
 import { isListening, reservePort } from '#tests/support/nats-server.ts';
 import { waitFor } from '../scale/measured-cluster.ts';
+import { writeProject } from '../sources/project.ts';
 import { runProgram } from '../tasks/contenders/run-command.ts';
 import { Inputs, range } from './inputs.ts';
 import { readTreeCpuMs } from './meter.ts';
@@ -21,6 +22,7 @@ export const units = {
   process: 'a write, and a shell that runs echo',
   'serial process': 'a serial write, and that shell',
   command: 'a serial write, and a start of Node',
+  file: 'a source file that cp copies',
   nothing: 'no work that grows with the size',
 } as const;
 export type Unit = keyof typeof units;
@@ -28,6 +30,7 @@ export type Unit = keyof typeof units;
 const IN_FLIGHT = 64;
 const PAGE_ROWS = 500;
 const REPLICAS = 3;
+const COPIED_FILES = 1000;
 
 /** Calls `run` for each item, with at most 64 calls pending. */
 export async function forEachPipelined<Item, Result>(
@@ -76,6 +79,7 @@ export async function measureUnits(directory: string): Promise<Record<Unit, numb
       process: write + shell,
       'serial process': serialWrite + shell,
       command: serialWrite + (await repeat(10, process.execPath, '-e', '0')),
+      file: await measureCopy(directory),
       nothing: 0,
     };
   } finally {
@@ -83,6 +87,12 @@ export async function measureUnits(directory: string): Promise<Record<Unit, numb
     await nats.close();
     server.kill();
   }
+}
+
+async function measureCopy(directory: string): Promise<number> {
+  const project = mkdtempSync(join(directory, 'project-'));
+  writeProject(project, COPIED_FILES);
+  return (await runProgram(['cp', '-a', project, `${project}-copy`])).cpuMs / COPIED_FILES;
 }
 
 function serve(nats: NatsConnection, files: readonly number[], page: readonly object[]): void {

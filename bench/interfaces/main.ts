@@ -13,12 +13,13 @@ import { median } from '../load/histogram.ts';
 import { readOptions } from '../options.ts';
 import { formatMedianAndRange, printTable } from '../report.ts';
 import { MeasuredCluster } from '../scale/measured-cluster.ts';
-import { type Case, scenarios } from './cases.ts';
+import type { Case } from './case.ts';
+import { scenarios } from './cases.ts';
 import { Clients, type Interface, starts } from './clients.ts';
 import { measureUnits, type Unit, units } from './floors.ts';
 import { Inputs } from './inputs.ts';
 import { readPeakMib, readTreeCpuMs, resetPeaks, waitUntilQuiet } from './meter.ts';
-import { planCases } from './plan.ts';
+import { type Plan, planCases } from './plan.ts';
 
 interface Sample {
   readonly title: string;
@@ -80,7 +81,7 @@ try {
     for (const plan of plans)
       for (const scale of scales) {
         const inputs = new Inputs(`${seed}/${round}`, plan.scenario.size * scale);
-        await runScenario(installation, plan.steps, inputs, unitMs);
+        await runScenario(installation, plan, inputs, unitMs);
       }
   }
   if (options.json) console.log(JSON.stringify(samples));
@@ -94,7 +95,7 @@ process.exit();
 /** A case that fails is reported, and the run goes on. */
 async function runScenario(
   installation: string,
-  steps: (typeof plans)[number]['steps'],
+  { scenario, steps }: Plan,
   inputs: Inputs,
   unitMs: Record<Unit, number>,
 ): Promise<void> {
@@ -105,6 +106,7 @@ async function runScenario(
   try {
     await cluster.waitForCandidates(2);
     if (samples.length === 0) await clients.shell(WARM_UP);
+    await scenario.prepare?.(clients);
     for (const { title, step } of steps)
       try {
         if (title === undefined) {

@@ -1,5 +1,5 @@
 /** Selects the cases to measure, and the earlier ones that create what those need. */
-import type { Case, Scenario } from './cases.ts';
+import type { Case, Scenario } from './case.ts';
 
 export interface Plan {
   readonly scenario: Scenario;
