@@ -21,6 +21,8 @@ const hasContention: ProfileFilter = ({ day, backfill, lending, fullQueue, preem
 const areas: readonly (readonly [directory: RegExp, name: string, ProfileFilter])[] = [
   [/^(actors\/coord|machines\/quorum)\//, 'coord', hasOnlyQuorum],
   [/^actors\/client\//, 'client', hasOnlyQuorum],
+  // A framework's calls are those of Mesos' API, and not of functions.
+  [/^actors\/master\/frameworks\//, 'master', hasMasters],
   [/^actors\/worker\/|\/(calls|blocks)\/|\/(segment|call|worker)-|\/throttles/, 'calls', hasCalls],
   [/^(actors\/framework|machines)\/services\//, 'services', hasServices],
   [/^(actors\/(master|framework)|machines\/scheduling)\//, 'master', hasMasters],
