@@ -3,7 +3,8 @@ import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { NEWEST } from '../../newest/versions.ts';
+
+export const NEWEST_ZOOKEEPER = '3.10.0';
 
 export async function runMaven(directory: string, ...args: string[]): Promise<void> {
   await promisify(execFile)('mvn', ['-q', ...args], { cwd: directory });
@@ -34,7 +35,7 @@ export async function ensureJars(...coordinates: [string, ...string[]]): Promise
 /** The class path of ZooKeeper's newest server and client. Its pom leaves out the last two. */
 export function ensureNewestZooKeeper(): Promise<string> {
   return ensureJars(
-    `org.apache.zookeeper:zookeeper:${NEWEST.zooKeeper}`,
+    `org.apache.zookeeper:zookeeper:${NEWEST_ZOOKEEPER}`,
     'io.dropwizard.metrics:metrics-core:4.1.12.1',
     'org.xerial.snappy:snappy-java:1.1.10.5',
   );
