@@ -56,8 +56,8 @@ export function encode(value: unknown, format: PayloadFormat): Uint8Array {
 }
 
 /**
- * Encodes a stored record or a message as JSON. Small results share a buffer: a buffer for each made the allocator pause
- * a master for twice as long when it changed 40,000 tasks.
+ * Encodes a stored record or a message as JSON. Small results share a buffer: a buffer for each
+ * made the allocator pause a master for twice as long when it changed 40,000 tasks.
  */
 export function encodeRecord(value: unknown): Uint8Array {
   return Buffer.from(toJson(value));

@@ -342,12 +342,12 @@ class FileStorage implements Storage {
     }
     await this.withSpace(() => file.write(operation));
     if (openFiles !== undefined) return;
-    // A write syncs only its own bytes, and an earlier process may have died before it synced its.
+    // A write syncs only its own bytes, and an earlier process may have left unsynced ones.
     await syncData(file.descriptor);
     if (file.isCreated) await this.syncDirectory();
   }
 
-  /** Not for a sync alone: after a failed one, the kernel may have dropped the data. */
+  /** `write` must write its bytes again: after a failed sync, the kernel may have dropped them. */
   private async withSpace<Result>(write: () => Promise<Result>): Promise<Result> {
     for (;;) {
       try {

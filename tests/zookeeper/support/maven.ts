@@ -32,7 +32,7 @@ export async function ensureJars(...coordinates: [string, ...string[]]): Promise
   return join(directory, 'jars/*');
 }
 
-/** The class path of ZooKeeper's newest server and client. Its pom leaves out the last two. */
+/** The class path of the newest ZooKeeper, with two libraries that only its server needs. */
 export function ensureNewestZooKeeper(): Promise<string> {
   return ensureJars(
     `org.apache.zookeeper:zookeeper:${NEWEST_ZOOKEEPER}`,
